@@ -192,11 +192,7 @@ static void read_some(struct fetch_part *part, struct partition *p)
                                                  .context = part},
                                         .committed = part->committed,
                                         .done = read_done};
-    bool is_done = partition_read_start(p, &d->source);
-    if (!is_done || d->source.read.next_offset < d->source.read.offset_end) {
-        idle_disk_look(p->core); /* a backlog may be read ahead, so that no read waits */
-    }
-    if (is_done) {
+    if (partition_read_start(p, &d->source)) {
         read_ended(part, d);
     }
 }

@@ -9,7 +9,6 @@
 #include "broker/partition/maintenance.h"
 
 #include "base/log.h"
-#include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/image/config_view.h"
 #include "broker/image/leaders.h"
@@ -162,7 +161,6 @@ static uint64_t expire_producers(struct core *c, struct core_chore *chore)
 
 /* ---- compaction ---- */
 
-/* This core's share of the node's compaction I/O limit. */
 static double io_bytes_per_second(const struct core *c)
 {
     struct config_view view = config_view_of(c->config, c->image);
@@ -171,7 +169,7 @@ static double io_bytes_per_second(const struct core *c)
 
     return bytes_to_cstr(config_view_text(&view, CONFIG_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND, &from),
                          text, sizeof(text)) == OK
-               ? strtod(text, NULL) / node_core_count(c->node)
+               ? strtod(text, NULL)
                : 0;
 }
 
@@ -193,23 +191,28 @@ bool maintenance_may_lack(const struct partition *p)
             c->now_us - p->opened_us < (uint64_t)lag_detection_ms(c) * US_PER_MS);
 }
 
-static void compact(struct partition *p)
+static size_t map_bytes(const struct core *c)
+{
+    int64_t bytes = setting(c, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
+    int64_t cache_bytes = config_i64(c->config, CONFIG_WEIR_MEMORY_BYTES);
+
+    return (size_t)MAX(cache_bytes > 0 ? MIN(bytes, cache_bytes / 2) : bytes, 1);
+}
+
+/* Returns false if the partition waits for memory that other cores use. */
+static bool compact(struct partition *p)
 {
     const struct topic_settings *s = &p->settings;
     const struct core *c = p->core;
-    int64_t keys_bytes = setting(c, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
     int64_t retention_ms_min = replica_is_replicated(&p->replica) ? lag_detection_ms(c) : 0;
-    struct plog_compaction how = {
-        .min_lag_ms = s->min_compaction_lag_ms,
-        .max_lag_ms = s->max_compaction_lag_ms,
-        .delete_retention_ms = MAX(s->delete_retention_ms, retention_ms_min),
-        .dirty_ratio = s->min_dirty_ratio,
-        .map_bytes = (size_t)MAX(keys_bytes / node_core_count(c->node), 1),
-        .large_map_bytes =
-            MIN((size_t)MAX(keys_bytes, 0), memory_shares_beside(c->node, 0).spare_bytes / 2),
-        .large_map_taken = &c->node->large_map_taken,
-        .io_bytes_per_second = io_bytes_per_second(c),
-        .keeps_ends = maintenance_may_lack(p)};
+    struct plog_compaction how = {.min_lag_ms = s->min_compaction_lag_ms,
+                                  .max_lag_ms = s->max_compaction_lag_ms,
+                                  .delete_retention_ms =
+                                      MAX(s->delete_retention_ms, retention_ms_min),
+                                  .dirty_ratio = s->min_dirty_ratio,
+                                  .map_bytes = map_bytes(c),
+                                  .io_bytes_per_second = io_bytes_per_second(c),
+                                  .keeps_ends = maintenance_may_lack(p)};
     enum err e = plog_compact(p->log, &how, partition_last_stable(p));
 
     if (e != OK) {
@@ -217,6 +220,7 @@ static void compact(struct partition *p)
                   "topic=%.*s partition=%d error=%s", BYTES_ARG(p->topic), p->key.partition,
                   err_name(e));
     }
+    return e != ERR_AGAIN;
 }
 
 static uint64_t compact_some(struct core *c, struct core_chore *chore)
@@ -225,14 +229,18 @@ static uint64_t compact_some(struct core *c, struct core_chore *chore)
 
     for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
         if (store_is_compacting(c->store)) {
-            idle_disk_look(c);
             return COMPACTING_US;
         }
         struct list_link *link = take_next(r);
         if (link == NULL) {
             return MAX(us_of(c, CONFIG_LOG_CLEANER_BACKOFF_MS), (uint64_t)COMPACTING_US);
         }
-        compact(CONTAINER_OF(link, struct partition, compaction_link));
+        if (!compact(CONTAINER_OF(link, struct partition, compaction_link))) {
+            list_remove(&r->partitions, link);
+            list_add_first(&r->partitions, link);
+            r->left++;
+            return COMPACTING_US;
+        }
     }
     return 0;
 }

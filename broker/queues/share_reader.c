@@ -6,7 +6,6 @@
  */
 #include "broker/queues/share_reader.h"
 
-#include "broker/core/idle_disk.h"
 #include "broker/image/image.h"
 #include "protocol/compression.h"
 #include "storage/producers/transactions.h"
@@ -91,10 +90,6 @@ static enum err read_from(struct share_reader *r, int64_t offset)
                                 .waits = true,
                                 .done = read_done};
     r->work += BATCH_WORK;
-    if (r->bytes_max == READ_BYTES_MAX) {
-        idle_disk_look(
-            r->partition->core); /* reads of a backlog have lower priority than producers */
-    }
     if (!partition_read_start(r->partition, &r->source)) {
         r->read_state = SHARE_READ_PENDING;
         return ERR_AGAIN;
