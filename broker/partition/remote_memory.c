@@ -22,12 +22,17 @@ enum {
     UNUSED_US = 10 * 1000 * 1000,
 };
 
+/* The cores that read remote data divide the node's cache. One core gets at most half of it, which leaves room for the next. */
 size_t cache_bytes_max(const struct remote_cache *cache)
 {
     const struct core *c = cache->core;
-    size_t cap = (size_t)MAX(NODE_BYTES_MAX / c->node->core_count, CORE_BYTES_MIN);
+    const int cores = c->node->core_count,
+              active = c->node->remote_cache_users + (cache->bytes == 0);
+    const size_t users = (size_t)MIN(MAX(active, 2), cores);
+    const size_t cap = MAX(NODE_BYTES_MAX / users, (size_t)CORE_BYTES_MIN);
+    const size_t node_bytes = c->fetch_memory.share_bytes / 2 * (size_t)cores;
 
-    return c->fetch_memory.share_bytes == 0 ? cap : MIN(c->fetch_memory.share_bytes / 2, cap);
+    return node_bytes == 0 ? cap : MIN(node_bytes / users, cap);
 }
 
 static size_t ahead_bytes_max(const struct remote_cache *cache)
@@ -37,7 +42,12 @@ static size_t ahead_bytes_max(const struct remote_cache *cache)
 
 void cache_account(struct remote_cache *cache, ptrdiff_t bytes, bool is_index)
 {
+    const bool was_empty = cache->bytes == 0;
+
     cache->bytes += (size_t)bytes;
+    if (was_empty != (cache->bytes == 0)) {
+        cache->core->node->remote_cache_users += was_empty ? 1 : -1;
+    }
     cache->index_bytes += is_index ? (size_t)bytes : 0;
     cache->core->stats.remote_cache_bytes = cache->bytes;
     fetch_memory_cache_set(cache->core, cache->bytes);
@@ -277,6 +287,12 @@ void cache_expire(struct remote_cache *cache)
     expire_pieces(cache, PIECE_QUEUED, ABANDONED_US);
     expire_pieces(cache, PIECE_READY, UNUSED_US);
     expire_pieces(cache, PIECE_FAILED, FAILED_US);
+    list_for_each (&cache->pieces[PIECE_READY], link) { /* other cores may have begun to read */
+        if (cache->bytes > cache_bytes_max(cache) &&
+            use_of(cache, piece_in_state(link)) == USE_SPENT) {
+            piece_free(cache, piece_in_state(link));
+        }
+    }
     list_for_each (&cache->objects_by_use, link) {
         struct cached_object *o = CONTAINER_OF(link, struct cached_object, by_use);
 

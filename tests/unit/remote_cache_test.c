@@ -1,6 +1,7 @@
 /* tests/unit/remote_cache_test.c: the speed, request count, memory and fairness of remote reads, in simulated time. */
 #include "base/mem.h"
 #include "broker/partition/partition_read.h"
+#include "broker/partition/remote_cache_internal.h"
 #include "tests/sim/bucket.h"
 #include "tests/unit/remote_stage.h"
 
@@ -121,11 +122,28 @@ TEST(remote_reader_gets_large_parallel_downloads)
     CHECK_SAYS(o.us < 450 * 1000, "%" PRIu64 " us for 125 MiB", o.us);
     CHECK_SAYS(o.requests <= 300 / 8, "%" PRIu64 " requests for 125 MiB", o.requests);
     CHECK(o.bytes < 126 * MIB);
+    CHECK_EQ(remote_core(s)->node->remote_cache_users, 1);
     CHECK_EQ(remote_core(s)->stats.remote_fetch_bytes, o.bytes);
     stage_run_ms(&s->trio, 11000);
     CHECK_EQ(remote_core(s)->stats.remote_cache_bytes, 0);
     CHECK_EQ(remote_core(s)->fetch_memory.cache_bytes, 0);
+    CHECK_EQ(remote_core(s)->node->remote_cache_users, 0);
     remote_free(s);
+}
+
+TEST(only_the_cores_that_read_divide_the_remote_cache)
+{
+    struct core *c = ARENA_NEW(arena, struct core);
+    const struct remote_cache cache = {.core = c};
+
+    c->node = ARENA_NEW(arena, struct node);
+    for (int cores = 2; cores <= 32; cores *= 4) {
+        c->node->core_count = cores;
+        c->fetch_memory.share_bytes = (size_t)(128 / cores) * MIB;
+        CHECK_EQ(cache_bytes_max(&cache), 32 * MIB);
+    }
+    c->node->remote_cache_users = 7;
+    CHECK_EQ(cache_bytes_max(&cache), 8 * MIB);
 }
 
 static void check_small_cache(struct arena *arena, int readers, size_t batch_bytes,
