@@ -17,6 +17,7 @@ enum {
     CORE_OTHERS = 12,
     PROCESS_OTHERS = 48,
     CONNECTIONS_MIN = 32,
+    SEGMENTS_PART = 8,
 };
 
 struct descriptors descriptors_share(uint64_t limit, int cores, uint64_t journal_bytes)
@@ -34,8 +35,10 @@ struct descriptors descriptors_share(uint64_t limit, int cores, uint64_t journal
         return (struct descriptors){
             .segments = SEGMENTS_MIN, .connections = CONNECTIONS_MIN, .lacking = least - limit};
     }
-    uint64_t segments =
-        MIN(MAX((limit - others) / 2 / count, (uint64_t)SEGMENTS_MIN), (uint64_t)SEGMENTS_MAX);
+    /* Partitions are spread over the cores, so more cores need no more open segments. They must not cost many connections. */
+    uint64_t all =
+        MIN((limit - others) / 2, MAX(limit / SEGMENTS_PART, (uint64_t)2 * SEGMENTS_MAX));
+    uint64_t segments = MIN(MAX(all / count, (uint64_t)SEGMENTS_MIN), (uint64_t)SEGMENTS_MAX);
     return (struct descriptors){.segments = (int)segments,
                                 .connections = (size_t)(limit - others - count * segments)};
 }

@@ -39,3 +39,8 @@ TEST(with_too_few_for_both_it_says_how_many_are_lacking)
     CHECK_EQ(descriptors_share(184, 2, 0).lacking, 0);
     CHECK_EQ(descriptors_share(183, 2, 0).lacking, 1);
 }
+
+TEST(many_cores_leave_most_descriptors_to_clients)
+{
+    CHECK(descriptors_share(65536, 64, 0).connections > 55000);
+}
