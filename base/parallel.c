@@ -1,4 +1,7 @@
-/* base/parallel.c: adds empty steps, so that env_each() starts enough threads. */
+/* base/parallel.c: adds empty steps, so that env_each() starts enough threads.
+ *
+ * The real steps come first, so each thread takes one of them. The caller is one of the threads.
+ */
 #include "base/parallel.h"
 
 struct padded {

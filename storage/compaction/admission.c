@@ -1,4 +1,7 @@
-/* storage/compaction/admission.c: grants memory to passes in the order of their requests. One pass can always run. */
+/* storage/compaction/admission.c: grants memory to passes in the order of their requests.
+ *
+ * One pass can always run, so that a node that is short of memory still compacts.
+ */
 #include "storage/compaction/admission.h"
 
 #include "base/memory_budget.h"
