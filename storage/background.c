@@ -5,6 +5,7 @@
  */
 #include "storage/background.h"
 
+#include "base/log.h"
 #include "storage/storage_internal.h"
 
 enum { SAMPLE_US = 5 * 1000 };
@@ -50,9 +51,11 @@ static void start_and_unlock(struct store *s, uint64_t now_us)
     ASSERT(list_empty(&b->queue) || b->window.depth > 0);
     s->background.written_us = b->window.written_us;
     s->background.busy_until_us = b->window.busy_until_us;
+    const bool were_writes_delayed = !b->window.is_starting;
     mutex_unlock(&b->lock);
     for (size_t i = 0; i < count; i++) {
-        bool yields = admitted[i]->yields_cpu && now_us < s->background.busy_until_us;
+        bool yields = admitted[i]->yields_cpu && were_writes_delayed &&
+                      admitted[i]->piece_bytes < READ_PIECE_BYTES_MAX;
 
         env_job_submit(s->env, yields ? b->yielding_lane : b->lane, admitted[i]->job);
     }
@@ -97,8 +100,18 @@ void background_note_write(struct store *s, uint64_t took_us)
     if (s->now_us + took_us >= s->background.sampled_us + SAMPLE_US) {
         s->background.sampled_us = env_now_us(s->env);
         mutex_lock(&b->lock);
+        const size_t before = b->window.bytes;
+
         read_window_note_write(&b->window, took_us, s->background.sampled_us);
+        const size_t after = b->window.bytes;
+        const uint64_t read_us = b->window.read_us;
+
         start_and_unlock(s, s->background.sampled_us);
+        if (after != before) {
+            log_debug("changed the window for background reads",
+                      "kib=%zu write_us=%" PRIu64 " read_us=%" PRIu64, after >> 10, took_us,
+                      read_us);
+        }
     }
 }
 

@@ -31,7 +31,7 @@ struct background_view {
 struct background_job {
     struct list_link link;
     struct env_job *job;
-    bool yields_cpu;    /* set by the caller: run with a low priority while the node writes */
+    bool yields_cpu;    /* set by the caller: run with a low priority while the window is small */
     size_t piece_bytes; /* for the job's work: the size of a read; 0 if the queue has stopped */
     struct read_times times; /* set by the job's work */
 };
