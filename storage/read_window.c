@@ -3,7 +3,7 @@
  * MODEL    On a saturated disk, a window of W bytes makes each read take some time R, and writes wait in the same queue. Changing the
  *          window by W * d / R changes that wait by d. On a disk with spare bandwidth, writes do not wait, and the window keeps growing.
  * START    Writes may be rare. So at first the window doubles with each job whose reads met no queue.
- * NOISE    One slow write may have any cause. It removes only the part of the window that the reads themselves spend in a queue, which
+ * NOISE    One or two slow writes may have any cause. They remove only the part of the window that the reads themselves spend in a queue, which
  *          costs no throughput. Further slow writes remove more.
  * USUAL    The usual duration of a write is measured while no job runs. Writes that stay slow with the smallest window count as
  *          usual too, because reads are not their cause. So readers never starve.
@@ -21,6 +21,7 @@ enum {
     PIECES = 8,
     STARTING_PIECES = 4,
     BLOCK_BYTES = 4096,
+    STRAY_DELAYS_MAX = 2,
     DECISION_US = 20 * 1000,
     DELAY_US_MIN = 100, /* a shorter delay cannot be told from the scheduling of threads */
     /* The disk counts as busy for BUSY_GAPS times the gap between the last two writes, within these limits. */
@@ -29,7 +30,7 @@ enum {
     BUSY_US_MAX = 3 * 1000 * 1000,
 };
 
-static const double growth_max = 2, cut_max = 0.25, gain = 0.5;
+static const double growth_max = 2, cut_max = 0.5, gain = 0.5;
 
 void read_window_init(struct read_window *w)
 {
@@ -120,13 +121,16 @@ static void decide(struct read_window *w, uint64_t write_us)
     if (w->bytes == READ_PIECE_BYTES_MIN || write_us < usual / 4) {
         add_usual(w, write_us);
     }
+    w->delays = is_delayed ? w->delays + 1 : 0;
     if (is_delayed) {
-        scale(w, MAX(1 + change, w->was_delayed ? cut_max : (double)w->read_us_min / read_us));
-        w->is_starting = w->is_starting && !w->was_delayed;
+        /* Reads through the page cache and steps of compaction are not timed. */
+        const double unqueued = w->read_us == 0 ? cut_max : (double)w->read_us_min / read_us;
+
+        scale(w, MAX(1 + change, w->delays > STRAY_DELAYS_MAX ? cut_max : unqueued));
+        w->is_starting = w->is_starting && w->delays <= STRAY_DELAYS_MAX && unqueued > cut_max;
     } else if (w->was_limiting) {
         scale(w, MIN(1 + gain * change, growth_max));
     }
-    w->was_delayed = is_delayed;
     w->was_limiting = false;
 }
 

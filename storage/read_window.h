@@ -18,9 +18,9 @@ struct read_window {
     size_t bytes;
     size_t used_bytes; /* one piece for each running job */
     uint32_t depth;    /* running jobs */
-    bool is_starting;  /* no write was delayed yet */
+    bool is_starting;  /* reads have not clearly delayed a write yet */
     bool was_limiting; /* the window has held back a job since the last decision */
-    bool was_delayed;  /* the last decision found the writes delayed */
+    uint32_t delays;   /* decisions in a row that found the writes delayed */
 
     uint64_t read_us, read_us_min; /* duration of a read: recently, and at best; 0: unknown */
     uint64_t job_ended_us;

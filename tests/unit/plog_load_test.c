@@ -96,25 +96,26 @@ TEST(only_loads_that_miss_the_page_cache_are_jobs)
     backlog_end(&b);
 }
 
-/* Milliseconds until one load of each log has come from a disk that takes 10 ms per piece. */
+/* Starts a load of each log. Returns the milliseconds until the second has come from a disk that takes 10 ms per piece. */
 static int time_two_loads(struct backlog *b, bool is_busy, bool entries)
 {
-    int done = 0, turns = 0;
-    struct plog_read reads[2] = {read_of(b, FIRST, 0, &done), read_of(b, SECOND, 0, &done)};
+    int first = 0, second = 0, ms = 0;
+    struct plog_read reads[2] = {read_of(b, FIRST, 0, &first), read_of(b, SECOND, 0, &second)};
 
     forget_chunks(b);
     forget_repeats(b);
     storage_busy_set(b->host, is_busy ? READ_PIECE_BYTES_MIN : 0);
     reads[1].entries = entries;
     CHECK(!plog_read_start(&reads[0]) && !plog_read_start(&reads[1]));
-    for (; done < 2 && turns < TURNS_MAX; turns++) {
+    for (int turns = 0; first + second < 2 && turns < TURNS_MAX; turns++) {
+        ms += second == 0;
         (void)storage_turn(b->host);
         sim_run_for(b->sim, 1000);
     }
-    CHECK(done == 2 && reads[0].err == OK && reads[1].err == OK);
+    CHECK(first + second == 2 && reads[0].err == OK && reads[1].err == OK);
     plog_read_release(&reads[0]);
     plog_read_release(&reads[1]);
-    return turns;
+    return ms;
 }
 
 TEST(consumers_take_turns_on_a_busy_disk_and_replicas_do_not_wait_for_them)
@@ -128,7 +129,7 @@ TEST(consumers_take_turns_on_a_busy_disk_and_replicas_do_not_wait_for_them)
                            .op = SIM_DISK_READ, .nth = 1, .for_ever = true, .slow_us = 10000});
     CHECK(time_two_loads(&b, true, false) >= 320);
     CHECK(time_two_loads(&b, false, false) < 60);
-    CHECK(time_two_loads(&b, true, true) < 190);
+    CHECK(time_two_loads(&b, true, true) < 70);
     backlog_end(&b);
 }
 
