@@ -123,12 +123,14 @@ static void send_change(struct task *t)
 {
     struct change_task *c = CONTAINER_OF(t, struct change_task, base.task);
 
-    task_call(t,
-              (struct task_call){.to = task_controller(),
-                                 .api = c->change.api,
-                                 .of_client = &c->encoded,
-                                 .out = c->change.out},
-              change_decided);
+    task_call(
+        t,
+        (struct task_call){.to = task_controller(),
+                           .api = c->change.api,
+                           .of_client = &c->encoded,
+                           .out = c->change.out,
+                           .timeout_us = MAX(task_time_left_us(t), (uint64_t)CHANGE_RETRY_US)},
+        change_decided);
 }
 
 static void change_decided(struct task *t)

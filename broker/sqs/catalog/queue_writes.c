@@ -287,11 +287,13 @@ static void delete_group(struct task *t)
     struct bytes group = sqs_group_of(d->base.call->queue_name, &room);
     const struct delete_groups_request in = {.groups_names = {&group, 1}};
 
-    task_call(
-        t,
-        (struct task_call){
-            .to = task_coordinator(group), .api = API_DELETE_GROUPS, .in = &in, .out = &d->out},
-        group_deleted);
+    task_call(t,
+              (struct task_call){.to = task_coordinator(group),
+                                 .api = API_DELETE_GROUPS,
+                                 .in = &in,
+                                 .out = &d->out,
+                                 .timeout_us = MAX(task_time_left_us(t), (uint64_t)GROUP_RETRY_US)},
+              group_deleted);
 }
 
 /* The coordinator refuses with NON_EMPTY_GROUP until its own image lacks the queue. */
