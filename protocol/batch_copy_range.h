@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #define COPY_RANGE_PRODUCER_MIN (INT64_C(1) << 62)
-/* A leader keeps the state of a range-copying producer this much longer than that of other producers. */
+/* A leader keeps the state of a producer with such an id this much longer than that of other producers. */
 #define COPY_RANGE_KEPT_MS (INT64_C(30) * 24 * 60 * 60 * 1000)
 
 enum {

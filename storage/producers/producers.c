@@ -523,10 +523,8 @@ void producers_expire(struct producers *p, int64_t before_ms, int max)
     refused_expire(&p->refused, before_ms);
     list_for_each (&p->by_age, link) {
         struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
-        const bool is_recent_copy =
-            one->count > 0 &&
-            copy_range_first(one->id, one->batches[one->count - 1].last_sequence) >= 0 &&
-            one->append_time_ms + COPY_RANGE_KEPT_MS >= before_ms;
+        const bool is_recent_copy = one->count > 0 && one->id >= COPY_RANGE_PRODUCER_MIN &&
+                                    one->append_time_ms + COPY_RANGE_KEPT_MS >= before_ms;
 
         if (is_recent_copy || transactions_begun_at(p->transactions, one->id) >= 0) {
             continue;
