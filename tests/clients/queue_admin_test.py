@@ -22,6 +22,7 @@ from cli import (
 )
 from cluster import Cluster
 from node import Node, Tests, until
+from releases import LAST
 from tls_node import AUTHORIZER
 
 BATCH_OVERHEAD = 70  # of a batch with one record of 64 to 8,000 bytes, without key and headers
@@ -126,7 +127,8 @@ def a_refused_record_is_named_and_stays_pending(at):
 
     write_dead_letters(at, "shrunk", ("dlq.shrunk", 0, "foreign"), ("shrunk", 0, "own"))
     allow_only(at, "Read", "--topic", "dlq.shrunk")
-    counts, errors = redrive(at, "shrunk", expect=PARTLY)
+    assert "--force" in weir(at, "dlq", "redrive", "shrunk", expect=DENIED)[1] and pending(at, "shrunk") == 2
+    counts, errors = redrive(at, "shrunk", "--force", expect=PARTLY)
     assert counts == (1, 0, 1) and "no longer pending: keeping it needs Write" in errors, errors
 
 
@@ -144,6 +146,17 @@ def no_record_of_a_recreated_topic_is_redriven(at, reason="created again"):
         counts, errors = redrive(at, "reborn", expect=PARTLY)
         assert counts == (0, 0, 1) and reason in errors and values(at, "reborn") == ["other"], (counts, errors)
     assert redrive(at, "reborn", "--force")[0] == (1, 0, 0)
+
+
+def a_redrive_does_not_rely_on_the_marks_of_an_old_broker(at):
+    weir(at, "share", "create", "old", "old")
+    weir(at, "produce", "old", *map(str, range(60)))
+    reject(at, "old", "old", 60)
+    assert redrive(at, "old", "-n", "55")[0] == (55, 0, 0)
+    weir(at, "group", "delete", "weir-redrive.old", "--yes")
+    assert "upgrade the brokers" in weir(at, "dlq", "redrive", "old", "--only", "old:0:59", expect=REFUSED)[1]
+    redrive(at, "old")
+    assert (len(values(at, "old")), pending(at, "old")) == (120, 0)
 
 
 def the_list_says_that_a_shared_topic_counts_for_both_groups(at):
@@ -295,6 +308,11 @@ with Node(f"authorizer.class.name={AUTHORIZER}", "allow.everyone.if.no.acl.found
         tests.test(test, node.at)
 with Node("weir.feature.level.max=4") as node:
     tests.test(no_record_of_a_recreated_topic_is_redriven, node.at, "newer")
+if LAST:
+    with Node(program=LAST) as node:
+        tests.test(a_redrive_does_not_rely_on_the_marks_of_an_old_broker, node.at)
+else:
+    tests.skip("a redrive on the last release", "WEIR_OLD is not set")
 with Cluster() as three:
     for member in three.members:
         until(lambda at=member.at: len(rows(at, "cluster", "status")) == 3, "three nodes")

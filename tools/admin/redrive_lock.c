@@ -148,4 +148,5 @@ void redrive_lock_release(struct redrive_lock *l)
     if (l->epoch > 0) {
         (void)heartbeat(l, EPOCH_LEAVE); /* otherwise the session times out */
     }
+    l->state = REDRIVE_UNLOCKED;
 }

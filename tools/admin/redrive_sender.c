@@ -47,10 +47,28 @@ int redrive_sender_open(struct redrive_sender *s)
 
     s->dead_letter_topic.topic = s->letters->topic;
     s->has_ranges = level >= COPY_RANGE_FEATURE_LEVEL;
-    s->has_lock = level >= REDRIVE_MEMBER_FEATURE_LEVEL;
+    s->commits_with_lock = level >= REDRIVE_MEMBER_FEATURE_LEVEL;
     s->lock = (struct redrive_lock){.cli = s->cli, .letters = s->letters};
     redrive_marks_init(&s->marks, s->cli);
     return cli_check(s->cli, e, "redrive");
+}
+
+/* An older coordinator changes no offsets while the group has members. So the run leaves the group, and check() joins it again. */
+int redrive_commit(struct redrive_sender *s)
+{
+    if (!s->commits_with_lock &&
+        (s->lock.state == REDRIVE_SHARED || s->lock.state == REDRIVE_EXCLUSIVE)) {
+        s->lock_to_retake = s->lock.state;
+        redrive_lock_release(&s->lock);
+    }
+    const int exit = dead_letters_commit(s->cli, s->letters);
+
+    if (exit == CLI_REFUSED && !s->commits_with_lock) {
+        cli_note(
+            s->cli,
+            "if another redrive is running or was just killed, try again a minute after its end");
+    }
+    return exit;
 }
 
 /* ---- what other redrives have written ---- */
@@ -93,6 +111,10 @@ static int check(struct redrive_sender *s, struct redrive_item *item, bool was_t
     if (item->is_done ||
         s->letters->sqs_queue.len > 0) { /* only a dry run gets here with an SQS queue */
         return CLI_OK;
+    }
+    if (s->lock.state < s->lock_to_retake) {
+        CLI_TRY(redrive_lock_take(&s->lock, s->lock_to_retake));
+        redrive_marks_clear(&s->marks);
     }
     CLI_TRY(find_mark(s, item, was_tried, &mark));
     if (mark != MARK_FOUND && item->action == REDRIVE_KEEP && s->lock.state == REDRIVE_SHARED) {
@@ -232,7 +254,7 @@ static enum err append_again(struct redrive_sender *s, const struct consumed *r,
     if (w.record.headers == NULL) {
         return fail(ERR_NOMEM, "out of memory for a record");
     }
-    ASSERT(s->lock.state == REDRIVE_EXCLUSIVE || s->lock.state == REDRIVE_UNLOCKED);
+    ASSERT(s->lock.state == REDRIVE_EXCLUSIVE || s->dry_run);
     TRY(s->dry_run ? OK : write_record(s->cli, &w));
     *error = w.error;
     return OK;
@@ -267,14 +289,23 @@ static int skip(struct redrive_sender *s, const struct consumed *letter, struct 
     if (e != OK || (error != KAFKA_NONE && !is_denied && !is_fault_of_record(error))) {
         return report_failure(s, &s->dead_letter_topic, e);
     }
+    const char *obstacle = is_denied ? "keeping it needs Write on that topic"
+                                     : "that topic refuses a second copy of it";
+
+    if (error != KAFKA_NONE && !cli_has(s->cli, CLI_OPT_FORCE)) {
+        return cli_fail(
+            s->cli, is_denied ? CLI_DENIED : CLI_REFUSED,
+            "the redrive stops at %.*s[%d] @ %" PRId64
+            ", which stays pending: %s\n"
+            "  fix either problem, or add --force to discard such dead letters and continue",
+            BYTES_ARG(s->letters->topic.name), letter->partition, letter->offset, obstacle);
+    }
     if (error != KAFKA_NONE) {
         cli_note(s->cli,
                  "%.*s[%d] @ %" PRId64
                  " is no longer pending: %s\n"
                  "  'weir dlq show %.*s --all' still shows it",
-                 BYTES_ARG(s->letters->topic.name), letter->partition, letter->offset,
-                 is_denied ? "keeping it needs Write on that topic"
-                           : "that topic refuses a second copy of it",
+                 BYTES_ARG(s->letters->topic.name), letter->partition, letter->offset, obstacle,
                  BYTES_ARG(cli_quoted(s->scratch, s->letters->group)));
     }
     s->counts.skipped++;

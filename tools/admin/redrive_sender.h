@@ -46,8 +46,9 @@ struct redrive_sender {
     struct redrive_counts counts;
     struct redrive_target dead_letter_topic;
     bool has_ranges;          /* the cluster knows protocol/batch_copy_range.h */
-    bool has_lock;            /* the cluster knows protocol/redrive_member.h */
+    bool commits_with_lock;   /* every coordinator knows protocol/redrive_member.h */
     struct redrive_lock lock; /* the caller takes it; the sender renews, upgrades and releases it */
+    enum redrive_lock_state lock_to_retake; /* what redrive_commit() has released */
     struct redrive_marks marks;
 };
 
@@ -69,6 +70,9 @@ struct redrive_item {
 int redrive_sender_open(struct redrive_sender *s);
 void redrive_sender_close(struct redrive_sender *s);
 
+/* Stores the position, as dead_letters_commit() does. No write may be under way. */
+int redrive_commit(struct redrive_sender *s);
+
 /* Sets item->is_done, and counts a repeat, if another run has handled the dead letter. The functions below do this themselves. */
 int redrive_check(struct redrive_sender *s, struct redrive_item *item);
 /* Sends or keeps one dead letter. A dead letter that its queue rejects is skipped. */
@@ -78,5 +82,5 @@ bool redrive_items_match(const struct redrive_item *a, const struct redrive_item
 /* Writes the items that are not done, with one batch for each partition. Needs `has_ranges`, and items that match. A refused batch is no
  * error: its items are just not done. */
 int redrive_write_together(struct redrive_sender *s, struct redrive_item *items, int32_t count);
-/* Reports why the dead letter cannot be sent, and keeps it if its topic allows that. */
+/* Reports why the dead letter cannot be sent, and keeps it. Fails if it cannot be kept, unless the command has --force. */
 int redrive_skip(struct redrive_sender *s, const struct consumed *letter, struct bytes why);

@@ -43,7 +43,7 @@ static int commit(void *context)
     struct redrive *r = context;
     struct cli *c = r->cli;
     int written = redrive_buffer_flush(&r->buffer);
-    int exit = r->dry_run ? CLI_OK : dead_letters_commit(c, &r->letters);
+    int exit = r->dry_run ? CLI_OK : redrive_commit(&r->sender);
 
     if (c->terminal_err && env_now_us(c->env) - r->shown_us > PROGRESS_US) {
         r->shown_us = env_now_us(c->env);
@@ -366,7 +366,7 @@ static int lock(struct redrive *r)
 static int run(struct redrive *r, int64_t count_max)
 {
     CLI_TRY(redrive_sender_open(&r->sender));
-    CLI_TRY(r->sender.has_lock && !r->dry_run ? lock(r) : CLI_OK);
+    CLI_TRY(r->dry_run ? CLI_OK : lock(r));
     dead_letters_warn_deleted(r->cli, &r->letters);
     /* Commit first, to verify that the position can be stored before anything is copied. */
     CLI_TRY(commit(r));

@@ -24,7 +24,6 @@ enum {
 
 struct redrive {
     struct command how;
-    bool has_lock; /* the feature level lets runs exclude each other */
     bool is_finished;
     int32_t count;
     bool is_acknowledged[LETTERS_MAX];
@@ -54,7 +53,6 @@ static void set_up(struct world *w, void *state)
     for (size_t i = 0; world_has(w, "logins") && i < COUNT_OF(rights); i++) {
         acl_set(w, &rights[i], true);
     }
-    r->has_lock = image_allows(node_core(w->cluster.brokers[0].node, 0)->image, FEATURE_LEVEL_5);
 }
 
 static void write_letter(struct world *w, struct redrive *r)
@@ -72,12 +70,11 @@ static void write_letter(struct world *w, struct redrive *r)
         script_try_produce(w->admin, LETTERS, 0, &letter, 1).error == KAFKA_NONE;
 }
 
-/* Without the lock, --only could overtake a killed run's last write, which the network may delay for seconds. */
 static const char *draw_options(struct world *w, const struct redrive *r)
 {
     const int32_t last = r->count - 1;
 
-    if (r->has_lock && world_chance(w, 25)) {
+    if (world_chance(w, 25)) {
         return world_text(w, "--only " QUEUE ":%d:%d", last % PARTITIONS, last);
     }
     return world_chance(w, 30) ? "-n 3" : "";
