@@ -5,6 +5,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/queues/share_call.h"
+#include "broker/sqs/forward/move_change.h"
 #include "broker/sqs/route/queue_access.h"
 #include "broker/sqs/route/queue_ops.h"
 
@@ -65,6 +66,7 @@ void handle_queue_receive(struct request *rq, const struct queue_receive_request
     if (out->error_code != KAFKA_NONE) {
         return;
     }
+    out->has_unsettled_move = move_is_unsettled(rq->image, in->topic_id);
     r->rq = rq;
     r->part.request.topic_id = in->topic_id;
     r->part.request.partition = in->partition;

@@ -106,6 +106,33 @@ def a_fifo_redrive_keeps_the_order_and_is_no_duplicate(node, sqs):
     assert sum(count(sqs, jobs)) == len(bodies)
 
 
+def a_fifo_redrive_needs_force_after_an_unfinished_move_task(node, sqs):
+    dead = sqs.create("moved.fifo")
+    jobs = sqs.create("back.fifo", RedrivePolicy=redrive_to("moved.fifo"), ContentBasedDeduplication=True)
+    await_groups(node, "sqs.moved.fifo", "sqs.back.fifo")
+    fail_messages(sqs, jobs, dead, "ab", MessageGroupId="g")
+    (hidden,) = sqs.take(dead, VisibilityTimeout=HOUR)
+    source = redrive_to("moved.fifo")["deadLetterTargetArn"]
+    sqs.ok("StartMessageMoveTask", SourceArn=source)
+    until(lambda: sqs.ok("ListMessageMoveTasks", SourceArn=source)["Results"][0]["Status"] == "COMPLETED", "the end of the task")
+    sqs.ok("ChangeMessageVisibility", QueueUrl=dead, ReceiptHandle=hidden["ReceiptHandle"], VisibilityTimeout=0)
+    assert "StartMessageMoveTask" in weir(node.at, "dlq", "redrive", "sqs.back.fifo", expect=REFUSED)[1]
+    assert rows(node.at, "dlq", "redrive", "sqs.back.fifo", "--force")[0]["redriven"] == 2
+
+
+def a_fifo_redrive_needs_force_after_a_failed_move_task_at_level_4():
+    with with_sqs(Node("weir.feature.level.max=4", "offsets.topic.num.partitions=1")) as node:
+        sqs, source = Sqs(node.sqs), redrive_to("dead.fifo")["deadLetterTargetArn"]
+        dead = sqs.create("dead.fifo")
+        jobs = sqs.create("jobs.fifo", RedrivePolicy=redrive_to("dead.fifo"), ContentBasedDeduplication=True)
+        await_groups(node, "sqs.dead.fifo", "sqs.jobs.fifo")
+        sqs.ok("SendMessage", QueueUrl=dead, MessageBody="from no queue", MessageGroupId="other", MessageDeduplicationId="1")
+        fail_messages(sqs, jobs, dead, "a", MessageGroupId="g")
+        sqs.ok("StartMessageMoveTask", SourceArn=source)
+        until(lambda: sqs.ok("ListMessageMoveTasks", SourceArn=source)["Results"][0]["Status"] == "FAILED", "the end of the task")
+        assert "--force" in weir(node.at, "dlq", "redrive", "sqs.jobs.fifo", expect=REFUSED)[1]
+
+
 def a_redrive_deletes_what_the_queue_took_of_a_batch(node, sqs):
     dead = sqs.create("mixed-dead")
     jobs = sqs.create("mixed", RedrivePolicy=redrive_to("mixed-dead"))
@@ -161,9 +188,10 @@ def share_delete_deletes_the_queue_and_keeps_what_is_not_its_own(node, sqs):
 def main():
     tests = Tests()
     tests.test(a_key_acts_as_its_user_until_it_is_revoked)
+    tests.test(a_fifo_redrive_needs_force_after_a_failed_move_task_at_level_4)
     with with_console(with_sqs(Node("offsets.topic.num.partitions=2", "share.coordinator.state.topic.num.partitions=2"))) as node:
         for test in (a_redrive_moves_only_the_messages_that_are_still_there, a_fifo_redrive_keeps_the_order_and_is_no_duplicate,
-                     a_redrive_deletes_what_the_queue_took_of_a_batch,
+                     a_redrive_deletes_what_the_queue_took_of_a_batch, a_fifo_redrive_needs_force_after_an_unfinished_move_task,
                      a_seek_says_that_it_brings_messages_back_and_ends_their_handles, share_delete_deletes_the_queue_and_keeps_what_is_not_its_own):
             tests.test(test, node, Sqs(node.sqs))
     tests.end()

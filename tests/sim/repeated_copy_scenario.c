@@ -2,8 +2,13 @@
  *
  * Each command is disturbed once at every one of its requests.
  */
+#include "broker/calls/task.h"
+#include "broker/sqs/forward/move_change.h"
+#include "protocol/batch_copy_range.h"
 #include "schema/alter_sqs_queue.h"
+#include "schema/describe_producers.h"
 #include "tests/sim/command_pair.h"
+#include "tests/sim/script_records.h"
 #include "tools/cli/cli.h"
 
 #define COPY_BACK "link copy-back dr -o jsonl" ON_TARGET
@@ -22,7 +27,7 @@ static const char *const settings[] = {"weir.link.sync.interval.ms", "1000",
 
 static const char *const secured[] = {SECURED, NULL};
 
-enum { SESSION_MS = 46 * 1000 };
+enum { SESSION_MS = 46 * 1000, HIDDEN_MS = 301 * 1000 };
 
 struct rival {
     struct command how;
@@ -65,9 +70,9 @@ static void write_letter(const struct command_pair *p, int offset, const char *v
                          value, offset % 2, offset));
 }
 
-static void check_once(const struct command_pair *p, int count)
+static void check_once_in(const struct command_pair *p, const char *topic, int count)
 {
-    const char *all = pair_run(p, CLI_OK, "consume jobs -e" ON_TARGET);
+    const char *all = pair_run(p, CLI_OK, pair_format(p, "consume %s -e" ON_TARGET, topic));
 
     for (int i = 0; i < count; i++) {
         const char *value = pair_format(p, "<%d>", i), *first = strstr(all, value);
@@ -75,6 +80,11 @@ static void check_once(const struct command_pair *p, int count)
         SCENARIO_CHECK(first != NULL && strstr(first + 1, value) == NULL, "job %d is sent %s", i,
                        first == NULL ? "never" : "twice");
     }
+}
+
+static void check_once(const struct command_pair *p, int count)
+{
+    check_once_in(p, "jobs", count);
 }
 
 static void disturb_redrives(struct scenario_run *run, const char *level)
@@ -141,12 +151,14 @@ static const char *add_letters(const struct command_pair *p, int *count)
     return pair_format(p, REDRIVE " --only jobs:1:%d", *count - 1);
 }
 
-SCENARIO(redrive_of_one_letter_excludes_other_runs, SIM_FEW_SEEDS)
+static void race_with_only(struct scenario_run *run, const char *level)
 {
+    const char *const at_level[] = {"weir.feature.level.max", level, "offsets.topic.num.partitions",
+                                    "1", NULL};
     struct command_pair p;
     int count = 0;
 
-    pair_begin(&p, run, 1, settings);
+    pair_begin(&p, run, 1, at_level);
     struct rival rival = rival_of(run, NULL);
 
     pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
@@ -163,6 +175,16 @@ SCENARIO(redrive_of_one_letter_excludes_other_runs, SIM_FEW_SEEDS)
         check_once(&p, count);
     }
     pair_end(&p);
+}
+
+SCENARIO(redrive_of_one_letter_excludes_other_runs, SIM_FEW_SEEDS)
+{
+    race_with_only(run, "5");
+}
+
+SCENARIO(redrive_excludes_other_runs_at_feature_level_4, SIM_FEW_SEEDS)
+{
+    race_with_only(run, "4");
 }
 
 static void stall(void *context, uint32_t number)
@@ -387,8 +409,10 @@ SCENARIO(redrive_does_not_rely_on_an_uncommitted_copy, SIM_FEW_SEEDS)
 
 static void create_queue(const struct command_pair *p, const char *name, const char *policy)
 {
-    struct alter_sqs_queue_request_attribute attribute = {.name = BYTES("RedrivePolicy"),
-                                                          .text = bytes_of(policy)};
+    struct alter_sqs_queue_request_attribute attributes[] = {
+        {.name = BYTES("FifoQueue"), .text = BYTES("true")},
+        {.name = BYTES("RedrivePolicy"), .text = bytes_of(policy)}};
+    const bool is_fifo = strstr(name, ".fifo") != NULL;
     struct alter_sqs_queue_request in;
     struct alter_sqs_queue_response out;
 
@@ -396,7 +420,8 @@ static void create_queue(const struct command_pair *p, const char *name, const c
     in.operation = BYTES("CreateQueue");
     in.name = bytes_of(name);
     in.queue_id = uuid_random(1, bytes_hash(in.name, 0));
-    in.attributes = (struct alter_sqs_queue_request_attributes){&attribute, policy[0] != 0};
+    in.attributes = (struct alter_sqs_queue_request_attributes){attributes + !is_fifo,
+                                                                is_fifo + (policy[0] != 0)};
     SCENARIO_CHECK(script_call(p->target_client, 0, API_ALTER_SQS_QUEUE, &in, &out) &&
                        out.error_code == KAFKA_NONE,
                    "cannot create %s", name);
@@ -457,11 +482,93 @@ SCENARIO(sqs_redrive_stops_before_its_messages_become_visible, SIM_FEW_SEEDS)
     pair_end(&p);
 }
 
+/* Once a redrive has written its first batch, `act` runs before the next request. */
+struct ambush {
+    const struct command_pair *pair;
+    struct rival rival;
+    void (*act)(struct ambush *a, int64_t producer_id);
+};
+
+static void act_after_first_batch(void *context, uint32_t number)
+{
+    struct ambush *a = context;
+    struct describe_producers_request_topic topic = {.name = BYTES("jobs"),
+                                                     .partition_indexes = {&(int32_t){0}, 1}};
+    const struct describe_producers_request in = {.topics = {&topic, 1}};
+    struct describe_producers_response out;
+
+    (void)number;
+    SCENARIO_CHECK(script_call(a->pair->target_client, 0, API_DESCRIBE_PRODUCERS, &in, &out),
+                   "no response");
+    const struct describe_producers_response_active_producers marks =
+        out.topics.at[0].partitions.at[0].active_producers;
+
+    if (marks.len > 0 && a->act != NULL) {
+        a->act(a, marks.at[0].producer_id);
+        a->act = NULL;
+    }
+}
+
+static void expect_refusal(struct scenario_run *run, struct ambush a, const char *reason)
+{
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, settings);
+    create_queues(&p);
+    add_messages(&p, &count);
+    struct command how = p.how;
+
+    a.pair = &p;
+    a.rival = rival_of(run, "dlq redrive sqs.jobs --timeout 400" ON_TARGET);
+    how.on_request = act_after_first_batch;
+    how.context = &a;
+    const struct command_result r = command_run(&how, "%s", a.rival.line);
+
+    SCENARIO_CHECK(r.status != CLI_OK && strstr(r.err, reason) != NULL, "no refusal: %s", r.err);
+    pair_run(&p, CLI_OK, a.rival.line);
+    check_once(&p, count);
+    pair_end(&p);
+}
+
+static void use_same_id(struct ambush *a, int64_t producer_id)
+{
+    const struct script_producer as = {.id = producer_id,
+                                       .epoch = 100,
+                                       .topic = "jobs",
+                                       .partition = 1,
+                                       .sequence = copy_range_sequence(100)};
+    const struct batch_builder_record other = {.value = BYTES("other")};
+
+    SCENARIO_CHECK(script_try_produce_as(a->pair->target_client, &as, &other, 1).error ==
+                       KAFKA_NONE,
+                   "cannot write");
+}
+
+SCENARIO(sqs_redrive_loses_nothing_if_its_producer_id_is_taken, SIM_FEW_SEEDS)
+{
+    expect_refusal(run, (struct ambush){.act = use_same_id}, "the same producer id");
+}
+
+static void outwait_receipts(struct ambush *a, int64_t producer_id)
+{
+    (void)producer_id;
+    pair_sleep_ms(a->pair, HIDDEN_MS);
+    run_rival(&a->rival, a->rival.starts_at);
+}
+
+SCENARIO(sqs_redrive_stops_when_its_receipts_have_expired, SIM_FEW_SEEDS)
+{
+    expect_refusal(run, (struct ambush){.act = outwait_receipts}, "for too long");
+}
+
 /* `may_read` applies to the interrupted runs. The run that finishes their work has the opposite right. */
 static void disturb_sqs_redrives(struct scenario_run *run, bool may_read, const char *level)
 {
-    enum { HIDDEN_MS = 301 * 1000 };
-    const char *const at_level[] = {SECURED, "weir.feature.level.max", level, NULL};
+    const char *const at_level[] = {SECURED, "weir.feature.level.max",
+                                    level,   "producer.id.expiration.ms",
+                                    "60000", "producer.id.expiration.check.interval.ms",
+                                    "10000", NULL};
     struct rival rival;
     struct command_pair p;
     int count = 0;
@@ -502,6 +609,74 @@ SCENARIO(sqs_redrive_repeats_nothing_without_read, SIM_FEW_SEEDS)
 SCENARIO(sqs_redrive_repeats_nothing_at_feature_level_4, SIM_FEW_SEEDS)
 {
     disturb_sqs_redrives(run, true, "4");
+}
+
+static void move_started(struct task *t)
+{
+    SCENARIO_CHECK(t->err == OK, "the controller does not respond");
+}
+
+static void run_move_task(const struct command_pair *p)
+{
+    struct alter_move_task_request in;
+    struct alter_move_task_response out;
+    struct task t;
+
+    alter_move_task_request_init(&in);
+    in.action = BYTES(MOVE_ACTION_START);
+    in.source = BYTES("dead.fifo");
+    in.task_id = uuid_random(1, 2);
+    task_init(&t, node_core(p->target.brokers[0].node, 0), 1 << 20);
+    const struct core *before = core_act_as(t.core);
+
+    task_call(&t,
+              (struct task_call){
+                  .to = task_controller(), .api = API_ALTER_MOVE_TASK, .in = &in, .out = &out},
+              move_started);
+    (void)core_act_as(before);
+    pair_await(p, "dlq list sqs.jobs.fifo -o jsonl" ON_TARGET, "\"pending\":0");
+    task_deinit(&t);
+}
+
+static void move_after_killed_redrives(struct scenario_run *run, const char *level)
+{
+    const char *const at_level[] = {"weir.feature.level.max", level, "offsets.topic.num.partitions",
+                                    "1", NULL};
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, at_level);
+    struct rival killer = rival_of(run, "dlq redrive sqs.jobs.fifo" ON_TARGET);
+
+    pair_run(&p, CLI_OK, "share create first first" ON_TARGET);
+    create_queue(&p, "dead.fifo", "");
+    create_queue(&p, "jobs.fifo",
+                 "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:"
+                 "000000000000:dead.fifo\"}");
+    /* Each request gets four rounds, because the kill may come before or after the request is sent. */
+    for (bool goes_on = true; goes_on; killer.starts_at = 1 + (uint32_t)++count / 4) {
+        pair_run(&p, CLI_OK,
+                 pair_format(&p,
+                             "produce dead.fifo <%d> -k %d -H __dlq.errors.group=sqs.jobs.fifo -H "
+                             "__dlq.errors.topic=jobs.fifo -H __dlq.errors.partition=0 -H "
+                             "__dlq.errors.offset=0" ON_TARGET,
+                             count, count));
+        goes_on = disturb(&p, &killer, killer.line, true);
+    }
+    pair_sleep_ms(&p, HIDDEN_MS);
+    run_move_task(&p);
+    check_once_in(&p, "jobs.fifo", count);
+    pair_end(&p);
+}
+
+SCENARIO(move_task_recognizes_a_killed_redrive, SIM_FEW_SEEDS)
+{
+    move_after_killed_redrives(run, "5");
+}
+
+SCENARIO(move_task_recognizes_a_killed_redrive_at_feature_level_4, SIM_FEW_SEEDS)
+{
+    move_after_killed_redrives(run, "4");
 }
 
 static void check_same(const struct command_pair *p)

@@ -140,6 +140,39 @@ TEST(a_new_move_task_does_not_repeat_what_a_cancelled_one_has_written)
     }
 }
 
+TEST(a_move_task_fails_rather_than_repeat_a_copy_from_feature_level_4)
+{
+    for (int is_upgraded = 0; is_upgraded < 2; is_upgraded++) {
+        struct trio t = {.seed = 2,
+                         .count = 1,
+                         .arena = arena,
+                         .settings = PAIRS(WITH_AUTHORIZER, "super.users",
+                                           "User:admin;User:eve;User:ANONYMOUS",
+                                           "weir.feature.level.max", "4")};
+        const struct catalog_client a = {&t, 0, "User:admin"};
+
+        cancel_after_write(a);
+        trio_down(&t, 0);
+        trio_set(t.at[0].config, "weir.feature.level.max", is_upgraded ? "5" : "4");
+        trio_up(&t, 0);
+        stage_run_ms(&t, 15000);
+        (void)start_move(a);
+        stage_run_ms(&t, 5000);
+        SQS_WORKS(a, "ListMessageMoveTasks", "{'SourceArn':'" QUEUE_ARN "dead.fifo'}",
+                  "has already copied");
+        const char *receipt = text_between(
+            &t, SQS_WORKS(a, "ReceiveMessage", "{'QueueUrl':'dead.fifo'}", "'Body':'1'"),
+            "\"ReceiptHandle\":\"", '"');
+
+        (void)catalog_expect(
+            a, "DeleteMessage",
+            arena_format(arena, "{'QueueUrl':'dead.fifo','ReceiptHandle':'%s'}", receipt), SQS_OK,
+            "");
+        move_all(a, 4);
+        trio_free(&t);
+    }
+}
+
 /* Counts the tasks that did not have to look for the copies of an earlier task. */
 static int fresh_task_count(struct trio *t)
 {

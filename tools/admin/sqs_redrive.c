@@ -11,6 +11,7 @@
 
 #include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
+#include "protocol/sqs_forward_id.h"
 #include "protocol/sqs_record.h"
 #include "schema/queue_receive.h"
 #include "schema/queue_settle.h"
@@ -70,6 +71,7 @@ struct mover {
     /* The current receive. */
     struct arena scratch;
     uint64_t received_us;
+    bool has_unsettled_move; /* see QueueReceive */
     int32_t state_epoch, count;
     struct received messages[RECEIVE_MESSAGES];
 };
@@ -140,16 +142,29 @@ static void set_state(struct received *first, int32_t count, enum message_state 
 
 /* ---- step 1: receive ---- */
 
+/* Returns the id that a move task would give the copy, or null for a standard queue. */
+static struct bytes move_id_of(struct mover *m, const struct consumed *record)
+{
+    if (!bytes_ends_with(m->job->letters->sqs_queue, BYTES(".fifo"))) {
+        return BYTES_NULL;
+    }
+    const struct bytes prefix =
+        forward_id_prefix(&m->scratch, m->job->letters->topic.topic_id, record->partition);
+
+    return arena_format(&m->scratch, "%.*s%" PRId64, BYTES_ARG(prefix),
+                        move_id_number(record->offset, record->timestamp_ms, m->state_epoch));
+}
+
 /* The copy is a new message for retention, and only the queue's own group gets it. It has no sender, because the queue would believe
  * an administrator, who cannot tell whether that name was checked. */
 static enum err make_copy(struct mover *m, const struct consumed *record, int32_t partition,
                           struct producer_record *out)
 {
     struct record_header *headers =
-        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 1);
+        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 2);
     struct bytes rest = arena_copy(&m->scratch, record->headers);
     const struct bytes key = arena_copy(&m->scratch, record->key),
-                       value = arena_copy(&m->scratch, record->value);
+                       value = arena_copy(&m->scratch, record->value), id = move_id_of(m, record);
     int32_t count = 0;
 
     if (headers == NULL || m->scratch.exhausted) {
@@ -162,6 +177,9 @@ static enum err make_copy(struct mover *m, const struct consumed *record, int32_
     }
     headers[count++] =
         (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
+    if (id.at != NULL) {
+        headers[count++] = (struct record_header){BYTES(QUEUE_HEADER_ID), id};
+    }
     /* A queue that was deleted and created again may have fewer partitions. */
     *out = (struct producer_record){env_wall_ms(m->cli->env),
                                     key,
@@ -244,6 +262,7 @@ static int receive(struct mover *m)
         fetched.acquired_records.at[i].delivery_count = (int16_t)rs.ranges.at[i].receive_count;
     }
     m->state_epoch = rs.state_epoch;
+    m->has_unsettled_move = rs.has_unsettled_move;
     return rs.ranges.len == 0 ? CLI_OK
                               : cli_check(m->cli, share_records_read(&reader, &fetched), "redrive");
 }
@@ -300,6 +319,13 @@ static enum err write_batch(struct mover *m, const struct received *first, int32
 /* If the queue rejects a record of the batch, this returns CLI_OK and leaves the messages in MESSAGE_WANTED. */
 static int copy_batch(struct mover *m, struct received *first, int32_t count)
 {
+    if (m->has_unsettled_move && !cli_has(m->cli, CLI_OPT_FORCE)) {
+        return cli_fail(m->cli, CLI_REFUSED,
+                        "an unfinished move task may have copied some messages of %.*s already\n"
+                        "  move the rest with StartMessageMoveTask, or add --force to accept that "
+                        "they may arrive twice",
+                        BYTES_ARG(m->job->letters->topic.name));
+    }
     CLI_TRY(env_now_us(m->cli->env) - m->received_us < WRITE_WITHIN_US ? CLI_OK : fail_late(m));
     const enum err e = write_batch(m, first, count);
     const struct producer_outcome *o = producer_outcome(m->producer);

@@ -222,20 +222,46 @@ static enum err plan_letter(struct plan *p, const struct forward_source *source,
 }
 
 /* Clears next->queue if that queue has the record already. A move task does not take its records in the order of their times. */
-static enum err skip_repeat(const struct plan *p, const struct forward_source *source,
+static enum err skip_repeat(struct plan *p, const struct forward_source *source,
                             struct planned_record *next)
 {
     const bool has_time = !p->batch->is_move && p->source->settings.log_append_time;
-    const int64_t since_ms =
-        MAX(forwarding_since_ms(p->forwarding), has_time ? source->place.timestamp_ms : 0);
-    bool is_written = false;
+    enum repeat_result result;
 
-    if (next->queue != NULL && next->queue->fifo) {
-        TRY(forward_repeats_check(p->batch->repeats, next->queue->topic_id,
-                                  forward_id_number(source), since_ms, &is_written));
+    if (next->queue == NULL || !next->queue->fifo) {
+        return OK;
     }
-    p->batch->written += is_written;
-    next->queue = is_written ? NULL : next->queue;
+    const struct repeat_query query = {
+        .queue = next->queue->topic_id,
+        .number = forward_id_number(source),
+        .offset = source->place.offset,
+        .move_number =
+            move_id_number(source->place.offset, source->place.timestamp_ms, source->state_epoch),
+        .since_ms =
+            MAX(forwarding_since_ms(p->forwarding), has_time ? source->place.timestamp_ms : 0),
+        .received_ms = source->first_received_ms};
+    const bool may_have_old_copy =
+        p->batch->is_move && (query.received_ms > 0 || query.since_ms < p->forwarding->created_ms);
+
+    TRY(forward_repeats_check(p->batch->repeats, query, &result));
+    if (result == REPEAT_FOUND) {
+        p->batch->written++;
+        next->queue = NULL;
+    } else if (result == REPEAT_SAME_OFFSET) {
+        p->is_full = true;
+        p->batch->failure =
+            arena_format(&p->batch->arena,
+                         "an interrupted task has already copied the message at offset %" PRId64
+                         "; delete it, or send it again with 'weir dlq redrive --force'",
+                         query.offset);
+        next->queue = NULL;
+    } else if (result == REPEAT_NOT_AMONG_NEWEST && may_have_old_copy) {
+        p->is_full = true;
+        p->batch->failure = BYTES(
+            "too many messages were moved to rule out a repeat; 'weir dlq redrive --force' sends "
+            "the rest back");
+        next->queue = NULL;
+    }
     return OK;
 }
 
@@ -260,7 +286,7 @@ static enum err plan_record(struct plan *p, const struct forward_source *source,
 }
 
 /* Returns NULL if the offset was not acquired. */
-static int8_t *ack_of(const struct plan *p, int64_t offset)
+static int8_t *ack_of(const struct plan *p, int64_t offset, int64_t *first_received_ms)
 {
     int8_t *types = p->ack_types;
 
@@ -268,6 +294,7 @@ static int8_t *ack_of(const struct plan *p, int64_t offset)
         const struct share_acquired *range = &p->part->result.acquired[i];
 
         if (offset <= range->last_offset) {
+            *first_received_ms = range->first_received_ms;
             return offset < range->first_offset ? NULL : &types[offset - range->first_offset];
         }
         types += range->last_offset - range->first_offset + 1;
@@ -293,7 +320,7 @@ static enum err plan_batch(struct plan *p, const struct batch *batch)
     TRY(forward_unpack(p->batch->core, batch, &p->unpacked, &records));
     record_reader_init(&reader, records, h->record_count);
     while ((e = record_next(&reader, r)) == OK) {
-        int8_t *ack = ack_of(p, h->base_offset + r->offset_delta);
+        int8_t *ack = ack_of(p, h->base_offset + r->offset_delta, &source.first_received_ms);
 
         if (ack == NULL || *ack != SHARE_ACK_GAP) {
             continue;

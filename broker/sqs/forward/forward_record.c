@@ -32,29 +32,17 @@ static struct bytes last_header(const struct record *r, struct bytes key)
     return value;
 }
 
-struct bytes forward_id_prefix(struct arena *arena, struct uuid forwarding_id, int32_t partition)
-{
-    char id[UUID_TEXT_BYTES + 1];
-
-    uuid_text(forwarding_id, id);
-    return arena_format(arena, "%s.%" PRId32 ".", id, partition);
-}
-
 struct uuid forward_id_of(const struct forwarding_record *forwarding)
 {
     return move_shares_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
 }
 
-/* The offset alone does not identify a message across move tasks. A forced recovery may reuse an offset, which the timestamp detects.
- * After a reset of the group, which changes the state epoch, a message is meant to be moved again. */
 int64_t forward_id_number(const struct forward_source *source)
 {
     if (!move_shares_ids(source->forwarding)) {
         return source->place.offset;
     }
-    const int64_t parts[] = {source->place.offset, source->place.timestamp_ms, source->state_epoch};
-
-    return (int64_t)(bytes_hash((struct bytes){(const uint8_t *)parts, sizeof(parts)}, 0) >> 1);
+    return move_id_number(source->place.offset, source->place.timestamp_ms, source->state_epoch);
 }
 
 /* `headers` has room for QUEUE_HEADERS_MAX more headers. */

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/sqs/forward/forwarding.h"
+#include "protocol/sqs_forward_id.h"
 
 #define SNS_HEADER_SUBJECT "sqs-subject"
 
@@ -15,13 +16,12 @@ struct forward_source {
     bool is_raw; /* the subscription had RawMessageDelivery when the record was published */
     bool has_checked_sender; /* see image_topic_is_adopted() */
     struct sqs_record_place place;
-    int32_t state_epoch; /* of the source's group */
-    int64_t now_ms;      /* the timestamp of the new record */
+    int32_t state_epoch;       /* of the source's group */
+    int64_t first_received_ms; /* 0 if no SQS receive has returned the record */
+    int64_t now_ms;            /* the timestamp of the new record */
 };
 
-/* What the `weir-id` of each record from this source partition begins with in a FIFO queue. forward_id_number() follows. */
-struct bytes forward_id_prefix(struct arena *arena, struct uuid forwarding_id, int32_t partition);
-/* The `forwarding_id` for that prefix. The move tasks of a queue share it if they have MOVE_SINCE. */
+/* The id for forward_id_prefix(). The move tasks of a queue share it if they have MOVE_SINCE. */
 struct uuid forward_id_of(const struct forwarding_record *forwarding);
 int64_t forward_id_number(const struct forward_source *source);
 

@@ -13,6 +13,7 @@
 #include "broker/controller/sqs_settings.h"
 #include "broker/sqs/forward/forward_batch.h"
 #include "broker/sqs/forward/forward_record.h"
+#include "broker/sqs/forward/move_change.h"
 #include "protocol/queue_headers.h"
 #include "schema/apis.h"
 
@@ -35,8 +36,11 @@ enum {
 struct searched_queue {
     struct uuid topic_id;
     int64_t next_offset;
-    ARRAY_OF(int64_t) ids; /* forward_id_number() of the records that were found */
+    int64_t since_ms;      /* for a move task: the time from which the log was read */
+    int64_t searched_ms;   /* when the last search began */
+    ARRAY_OF(int64_t) ids; /* the numbers of the ids that were found; inverted for old_tasks() */
     int32_t block_ids;
+    bool has_dropped_ids;
     bool is_current; /* the search has reached the end, and nothing has failed since */
 };
 
@@ -54,6 +58,7 @@ static void sort_last_block(struct searched_queue *q)
 static enum err remember(struct searched_queue *q, int64_t number)
 {
     if (q->ids.len == q->ids.max) {
+        q->has_dropped_ids = true;
         q->ids.len /= 2;
         memcpy(q->ids.at, q->ids.at + q->ids.len, (size_t)q->ids.len * sizeof(int64_t));
     }
@@ -118,25 +123,77 @@ static enum err select_queue(struct forward_repeats *r, struct uuid topic_id)
         return fail(ERR_NOMEM, "out of memory for the search of a queue");
     }
     r->wanted->topic_id = topic_id;
+    r->wanted->since_ms = INT64_MAX;
     r->wanted->ids.max = r->is_for_move ? MOVE_IDS_MAX : SUBSCRIPTION_IDS_MAX;
     r->wanted->block_ids = r->is_for_move ? MOVE_BLOCK_IDS : SUBSCRIPTION_BLOCK_IDS;
     return OK;
 }
 
-enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t number,
-                               int64_t since_ms, bool *is_written)
+/* Lists the source's other move tasks that were interrupted and have ids of their own, as below feature level 5. Returns their number. */
+static int32_t old_tasks(const struct forward_repeats *r,
+                         const struct forwarding_record *out[MOVE_TASKS_KEPT])
 {
-    *is_written = false;
-    if (since_ms > r->core->wall_ms - RECENT_MS) {
+    int32_t count = 0;
+
+    for (int32_t i = 0; r->is_for_move && i < MOVE_TASKS_KEPT; i++) {
+        const struct forwarding_record *task = image_forwarding_at(r->core->image, r->topic_id, i);
+
+        if (task != NULL && !move_shares_ids(task) && task->state != MOVE_COMPLETED &&
+            !uuid_equal(task->id, r->forwarding_id)) {
+            out[count++] = task;
+        }
+    }
+    return count;
+}
+
+/* Makes the search begin at or before `since_ms`. A search that must start again goes twice as far back, so that this stays rare. */
+static void extend_back(struct searched_queue *q, int64_t since_ms, int64_t now_ms)
+{
+    if (since_ms < q->since_ms) {
+        q->since_ms = q->since_ms == INT64_MAX ? since_ms : since_ms - (now_ms - since_ms);
+        q->next_offset = q->ids.len = 0;
+        q->is_current = q->has_dropped_ids = false;
+    }
+}
+
+enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query query,
+                               enum repeat_result *out)
+{
+    const int64_t now_ms = r->core->wall_ms;
+    const bool may_be_redriven = r->is_for_move && query.received_ms > 0;
+    int64_t since_ms = may_be_redriven ? MIN(query.since_ms, query.received_ms) : query.since_ms;
+    const struct forwarding_record *tasks[MOVE_TASKS_KEPT];
+    const int32_t task_count = old_tasks(r, tasks);
+
+    for (int32_t i = 0; i < task_count; i++) {
+        since_ms = MIN(since_ms, tasks[i]->created_ms);
+    }
+    *out = REPEAT_ABSENT;
+    if (since_ms > now_ms - RECENT_MS && task_count == 0) {
         return OK;
     }
-    TRY(select_queue(r, queue));
-    if (!r->wanted->is_current) {
+    TRY(select_queue(r, query.queue));
+    struct searched_queue *q = r->wanted;
+
+    if (r->is_for_move) {
+        extend_back(q, since_ms, now_ms);
+        since_ms = q->since_ms;
+    }
+    /* A redrive can write while the task runs. */
+    if (!q->is_current || (may_be_redriven && q->searched_ms < now_ms - RECENT_MS)) {
+        q->searched_ms = now_ms;
         r->since_ms = MAX(since_ms, (int64_t)CLOCK_SKEW_MS) - CLOCK_SKEW_MS;
         r->needs_search = true;
         return ERR_AGAIN;
     }
-    *is_written = has_id(r->wanted, number);
+    if (has_id(q, query.number) ||
+        (r->is_for_move && query.move_number != query.number && has_id(q, query.move_number))) {
+        *out = REPEAT_FOUND;
+    } else if (task_count > 0 && has_id(q, ~query.offset)) {
+        *out = REPEAT_SAME_OFFSET;
+    } else if (q->has_dropped_ids) {
+        *out = REPEAT_NOT_AMONG_NEWEST;
+    }
     return OK;
 }
 
@@ -158,8 +215,31 @@ enum err forward_unpack(struct core *c, const struct batch *batch, struct buf *r
     return OK;
 }
 
+/* The prefixes of the ids to collect: the forwarder's own, that of redrives, and from `first_old` on those of old_tasks(). */
+struct prefixes {
+    struct bytes at[2 + MOVE_TASKS_KEPT];
+    int32_t count, first_old;
+};
+
+static struct prefixes prefixes_of(struct forward_repeats *r)
+{
+    const struct forwarding_record *tasks[MOVE_TASKS_KEPT];
+    const int32_t task_count = old_tasks(r, tasks);
+    struct prefixes p = {0};
+
+    p.at[p.count++] = forward_id_prefix(&r->arena, r->forwarding_id, r->partition);
+    if (r->is_for_move && !uuid_equal(r->topic_id, r->forwarding_id)) {
+        p.at[p.count++] = forward_id_prefix(&r->arena, r->topic_id, r->partition);
+    }
+    p.first_old = p.count;
+    for (int32_t i = 0; i < task_count; i++) {
+        p.at[p.count++] = forward_id_prefix(&r->arena, tasks[i]->id, r->partition);
+    }
+    return p;
+}
+
 static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
-                           struct bytes prefix, struct buf *room)
+                           const struct prefixes *prefixes, struct buf *room)
 {
     struct record_reader reader;
     struct record record;
@@ -175,9 +255,11 @@ static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
         int64_t number = 0;
 
         (void)queue_headers_parse(&record, 0, &h);
-        if (bytes_starts_with(h.id, prefix) &&
-            bytes_to_i64(bytes_slice(h.id, prefix.len, h.id.len), &number) == OK) {
-            TRY(remember(r->wanted, number));
+        for (int32_t i = 0; i < prefixes->count; i++) {
+            if (bytes_starts_with(h.id, prefixes->at[i]) &&
+                bytes_to_i64(bytes_slice(h.id, prefixes->at[i].len, h.id.len), &number) == OK) {
+                TRY(remember(r->wanted, i < prefixes->first_old ? number : ~number));
+            }
         }
     }
     return OK;
@@ -185,14 +267,14 @@ static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
 
 static enum err read_batches(struct forward_repeats *r, struct bytes rest)
 {
-    const struct bytes prefix = forward_id_prefix(&r->arena, r->forwarding_id, r->partition);
+    const struct prefixes prefixes = prefixes_of(r);
     enum err e = r->arena.exhausted ? ERR_NOMEM : OK;
     struct batch batch;
     struct buf room;
 
     buf_init(&room, RECORDS_BYTES_MAX);
     while (e == OK && batch_next(&rest, &batch) == OK &&
-           (e = read_batch(r, &batch, prefix, &room)) == OK) {
+           (e = read_batch(r, &batch, &prefixes, &room)) == OK) {
         r->wanted->next_offset = batch_next_offset(&batch.header);
     }
     buf_deinit(&room);

@@ -17,7 +17,8 @@ struct searched_queue;
 
 struct forward_repeats {
     struct core *core;
-    int32_t partition; /* of the source */
+    int32_t partition;    /* of the source */
+    struct uuid topic_id; /* of the source */
     bool is_for_move;
     void (*done)(struct forward_repeats *r);
 
@@ -42,10 +43,26 @@ void forward_repeats_deinit(struct forward_repeats *r);
 
 /* Call after a write or an acknowledgement has failed: the queues may now have further records that will be fetched again. */
 void forward_repeats_invalidate(struct forward_repeats *r);
-/* Sets *is_written if the queue with this topic id has the record with this forward_id_number(). Neither it nor a later one was
- * forwarded before `since_ms`. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM. */
-enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t number,
-                               int64_t since_ms, bool *is_written);
+
+struct repeat_query {
+    struct uuid queue;           /* its topic id */
+    int64_t number;              /* forward_id_number() */
+    int64_t offset, move_number; /* only for a move task; see move_id_number() */
+    int64_t since_ms;    /* no forwarder wrote this record or a later one before this time */
+    int64_t received_ms; /* when the record was first received, possibly by a redrive; 0: never */
+};
+
+enum repeat_result {
+    REPEAT_ABSENT,
+    REPEAT_FOUND,
+    /* A task from below feature level 5 has copied this offset. Its id does not tell a repeat from a replay or a reused offset. */
+    REPEAT_SAME_OFFSET,
+    REPEAT_NOT_AMONG_NEWEST, /* the search found too many ids, and dropped the oldest */
+};
+
+/* Looks for the record in a queue. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM. */
+enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query query,
+                               enum repeat_result *out);
 /* Calls done() once, possibly inside this function. A search that fails keeps its progress. */
 void forward_repeats_search(struct forward_repeats *r);
 

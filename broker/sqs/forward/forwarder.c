@@ -589,6 +589,7 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
     buf_init(&f->owner_text, OWNER_BYTES_MAX);
     f->repeats = (struct forward_repeats){.core = pool->core,
                                           .partition = partition,
+                                          .topic_id = f->topic_id,
                                           .is_for_move = f->kind == FORWARDING_MOVE_TASK,
                                           .done = search_done};
     forward_repeats_init(&f->repeats);

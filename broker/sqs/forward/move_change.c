@@ -99,24 +99,47 @@ static bool add_task(struct metadata *m, struct forwarding_change *c,
     return true;
 }
 
-/* Returns MOVE_SINCE for a new task. A message that was copied just before a failure stays in the source. Even a completed task leaves
- * such a message there if a consumer is hiding it. */
-static int64_t unfinished_since_ms(const struct image *image, const struct forwarding_record *task)
+static const struct forwarding_record *newest_task(const struct image *image, struct uuid source)
 {
     const struct forwarding_record *other, *newest = NULL;
 
-    for (int32_t i = 0; (other = image_forwarding_at(image, task->source_topic_id, i)) != NULL;
-         i++) {
+    for (int32_t i = 0; (other = image_forwarding_at(image, source, i)) != NULL; i++) {
         newest = newest == NULL || other->created_ms > newest->created_ms ? other : newest;
     }
-    const int32_t partitions = image_topic_by_id(image, task->source_topic_id)->partition_count;
+    return newest;
+}
+
+/* Returns MOVE_SINCE for a new task, or -1 if that is its own start. A message that was copied just before a failure stays in the source.
+ * Even a completed task leaves such a message there if a consumer is hiding it. */
+static int64_t unsettled_since_ms(const struct image *image, struct uuid source)
+{
+    const struct forwarding_record *newest = newest_task(image, source);
+    const int32_t partitions = image_topic_by_id(image, source)->partition_count;
 
     for (int32_t i = 0; newest != NULL && move_shares_ids(newest) && i < partitions; i++) {
         if (!move_progress_of(newest, i).is_settled) {
             return forwarding_since_ms(newest);
         }
     }
-    return task->created_ms;
+    return -1;
+}
+
+bool move_is_unsettled(const struct image *image, struct uuid source)
+{
+    const struct forwarding_record *newest = newest_task(image, source);
+
+    if (newest == NULL || move_shares_ids(newest)) {
+        return newest != NULL && unsettled_since_ms(image, source) >= 0;
+    }
+    /* Below feature level 5, no task reports that the copies of an interrupted one have left the source. */
+    const struct forwarding_record *task;
+
+    for (int32_t i = 0; (task = image_forwarding_at(image, source, i)) != NULL; i++) {
+        if (task->state != MOVE_COMPLETED) {
+            return bytes_ends_with(task->group, BYTES(".fifo"));
+        }
+    }
+    return false;
 }
 
 static bool start(struct metadata *m, struct forwarding_change *c)
@@ -148,9 +171,11 @@ static bool start(struct metadata *m, struct forwarding_change *c)
                          arena_format(c->rq->arena, "%" PRId32, in->rate));
 
     if (source->fifo && image_allows(image, FEATURE_LEVEL_5)) {
+        const int64_t since_ms = unsettled_since_ms(image, source->topic_id);
+
         attributes = name_values_with(
             c->rq->arena, attributes, BYTES(MOVE_SINCE),
-            arena_format(c->rq->arena, "%" PRId64, unfinished_since_ms(image, &task)));
+            arena_format(c->rq->arena, "%" PRId64, since_ms < 0 ? task.created_ms : since_ms));
     }
     NAME_VALUES_STORE(task.attributes, attributes);
     return check_origins(c, image, source->name, !has_destination) &&
