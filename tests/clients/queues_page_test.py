@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the shell blocks of docs/queues.md. A text block after one is its whole standard output."""
+"""Runs the shell blocks of docs/queues.md and its related pages. A text block after one is its whole standard output."""
 import os
 import pathlib
 import re
@@ -8,8 +8,9 @@ import tempfile
 
 from node import WAIT_S, WEIR, Node, Tests, missing
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "queues.md"
-SECTIONS = dict(part.split("\n", 1) for part in re.split(r"^##+ ", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)[1:])
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
+TEXT = "".join((DOCS / f"{page}.md").read_text(encoding="utf-8") for page in ("queues", "queue-examples", "dead-letters"))
+SECTIONS = dict(part.split("\n", 1) for part in re.split(r"^##+ ", TEXT, flags=re.MULTILINE)[1:])
 BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", re.MULTILINE | re.DOTALL)
 
 

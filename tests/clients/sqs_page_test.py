@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the examples of docs/sqs.md with Amazon's SDKs, its command line and Celery.
+"""Runs the examples of docs/sqs.md and its related pages with Amazon's SDKs, its command line and Celery.
 
 A block of code is saved under the name in its first line. A text block is the whole standard output of the shell block before it.
 """
@@ -21,8 +21,9 @@ from tls_node import AUTHORIZER
 
 PYTHON_PACKAGES = (*BOTO3, "awscli==1.46.3", "celery[sqs]==5.7.0", "kombu==5.7.0")
 NODE_PACKAGES = ("@aws-sdk/client-sqs@3.1193.0", "sqs-consumer@14.2.8")
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "sqs.md"
-SECTIONS = dict(part.split("\n", 1) for part in re.split(r"^##+ ", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)[1:])
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
+TEXT = "".join((DOCS / f"{page}.md").read_text(encoding="utf-8") for page in ("sqs", "sns", "sqs-kafka"))
+SECTIONS = dict(part.split("\n", 1) for part in re.split(r"^##+ ", TEXT, flags=re.MULTILINE)[1:])
 START, CELERY, NODE_JS, SECURED = "Start", "Celery", "Node.js", "A secured cluster"
 # A client that ignores its endpoint then fails at this proxy and does not reach Amazon. Nothing listens on port 0.
 NO_OTHER_HOST = {"http_proxy": "http://127.0.0.1:0", "https_proxy": "http://127.0.0.1:0", "no_proxy": "localhost"}
