@@ -96,3 +96,19 @@ TEST(transactions_are_retried_without_memory)
     CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
     txn_rig_end(r);
 }
+
+TEST(a_regular_expression_matches_more_topics_only_with_memory)
+{
+    struct fake_host *h = consumer_host(arena);
+
+    BEAT(h, .member = "a", .regex = "later.*");
+    size_t before = h->memory[MEMORY_GROUPS].bytes;
+    fake_memory_limit(h, 0);
+    fake_topic(h, "later", 1);
+    BEAT(h, .member = "a", .regex = "later.*");
+    CHECK_EQ(h->memory[MEMORY_GROUPS].bytes, before);
+    fake_memory_limit(h, SIZE_MAX);
+    BEAT(h, .member = "a", .regex = "later.*");
+    CHECK(h->memory[MEMORY_GROUPS].bytes > before);
+    fake_host_end(h);
+}

@@ -230,6 +230,9 @@ TEST(share_heartbeats_are_validated)
     (void)beat(h, "b", -1, NULL);
     fake_memory_limit(h, 1);
     CHECK_EQ(beat(h, "c", 0, "t")->error_code, KAFKA_GROUP_MAX_SIZE_REACHED);
+    CHECK_EQ(partition_count(beat(h, "a", 0, "t")), 2); /* the larger assignment waits */
+    fake_memory_limit(h, SIZE_MAX);
+    CHECK_EQ(partition_count(beat(h, "a", 0, "t")), 3);
     fake_host_end(h);
 }
 

@@ -85,6 +85,11 @@ static bool resolve(struct groups *g, struct consumer_regex *r, const struct cal
     return true;
 }
 
+static size_t stored_bytes(const struct bytes *names, int32_t count)
+{
+    return (size_t)count * sizeof(*names) + group_names_bytes(names, count);
+}
+
 static bool names_equal(struct consumer_names names, const struct bytes *at, int32_t count)
 {
     /* Both are in order of name. */
@@ -139,6 +144,10 @@ static void refresh(struct groups *g, struct group *group, struct bytes only,
         if (!resolve(g, r, caller, &names, &count)) {
             groups_break(g);
             return;
+        }
+        if (groups_refuse_growth(g, stored_bytes(r->topics.at, r->topics.len),
+                                 stored_bytes(names, count))) {
+            continue; /* the next heartbeat tries again */
         }
         bool first = !r->resolved, same = names_equal(r->topics, names, count);
         if (first || !same) {

@@ -151,6 +151,18 @@ bool share_assignment_equal(struct share_assignment a, struct share_assignment b
     return a.len == b.len;
 }
 
+/* A member keeps its assignment twice: as its target, and as what it was sent. */
+static size_t stored_bytes(struct share_assignment assignment)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < assignment.len; i++) {
+        bytes +=
+            sizeof(assignment.at[i]) + (size_t)assignment.at[i].partitions.len * sizeof(int32_t);
+    }
+    return 2 * bytes;
+}
+
 void share_assign(struct groups *g, struct group *group)
 {
     struct arena *a = &g->base.scratch;
@@ -178,6 +190,15 @@ void share_assign(struct groups *g, struct group *group)
             }
         }
         divide(a, &d, &topics.at[t], &turn);
+    }
+    size_t before = 0, after = 0;
+
+    for (int32_t i = 0; i < count && !a->exhausted; i++) {
+        before += stored_bytes(all[i].member->target);
+        after += stored_bytes(all[i].target);
+    }
+    if (groups_refuse_growth(g, before, after)) {
+        return; /* the next heartbeat tries again */
     }
     for (int32_t i = 0; i < count && !a->exhausted; i++) {
         if (!share_assignment_equal(all[i].target, all[i].member->target)) {
