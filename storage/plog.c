@@ -53,7 +53,7 @@ enum err plog_make(struct store *s, const struct plog_config *config, struct plo
     }
     enum err e = bytes_to_cstr(config->topic, l->topic, sizeof(l->topic));
     if (e == OK) {
-        e = producers_new(PRODUCERS_PER_LOG_MAX, env_random(s->env), &l->producers);
+        e = producers_new(env_random(s->env), &l->producers);
     }
     if (e != OK) {
         mem_free(l);
@@ -125,6 +125,7 @@ void plog_detach(struct plog *l)
     list_leave(&s->stranded, &l->stranded_link);
     list_leave(&s->flush_queue, &l->flush_link);
     list_leave(&s->bypasses, &l->bypass.link);
+    spill_detach(l);
     drop_memory(l);
 }
 
@@ -362,8 +363,8 @@ void plog_count_state(struct plog *l)
 {
     struct store *s = l->store;
     struct segment *tail = plog_last_segment(l);
-    size_t now = producers_bytes(l->producers) + l->segments.len * sizeof(*tail) +
-                 l->epoch_cap * sizeof(*l->epochs) + raft_bytes(l->raft);
+    size_t now =
+        l->segments.len * sizeof(*tail) + l->epoch_cap * sizeof(*l->epochs) + raft_bytes(l->raft);
 
     /* Behind damage a reader needs the very sample that stands there. */
     if (tail != NULL && s->state_bytes > s->state_bytes_max && l->damage_end == 0) {
@@ -372,6 +373,7 @@ void plog_count_state(struct plog *l)
     now += tail == NULL ? 0 : index_bytes(&tail->index);
     s->state_bytes += now - l->state_bytes;
     l->state_bytes = now;
+    spill_count(l);
 }
 
 enum err plog_note_batch(struct plog *l, struct segment *g, const struct batch *b,
@@ -503,6 +505,9 @@ bool plog_has_room(const struct plog *l, size_t bytes)
     size_t slack = more > 0 ? 0 : CHUNK_BYTES_MAX;
 
     if (s->journal_errors.switching || (held_space_is_reclaiming(s) && l->role != PLOG_METADATA)) {
+        return false;
+    }
+    if (spill_holds_back(l)) {
         return false;
     }
     if (dirty > 0 && dirty + more > store_dirty_max(s) + slack) {

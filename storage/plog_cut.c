@@ -25,6 +25,7 @@ void plog_drop_old(struct plog *l)
         return;
     }
     transactions_start_moved(producers_transactions(l->producers), l->start);
+    spill_count(l);
 
     const size_t count = l->segments.len;
     list_for_each (&l->segments, link) {

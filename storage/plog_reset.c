@@ -71,7 +71,7 @@ static enum err fill(const struct plog *l, const struct plog_origin *o, struct b
                                o->index));
         producers = bytes_slice(producers, MIRROR_MAGIC.len + MIRROR_CHANGE_BYTES, SIZE_MAX);
     }
-    TRY(producers_new(PRODUCERS_PER_LOG_MAX, env_random(l->store->env), &to->producers));
+    TRY(producers_new(env_random(l->store->env), &to->producers));
     if (producers.len > 0) {
         enum err e = producers_restore(to->producers, producers);
         TRY(e == ERR_CORRUPT || e == ERR_UNSUPPORTED ? ERR_MALFORMED : e);
@@ -197,25 +197,6 @@ enum err plog_reset(struct plog *l, const struct plog_origin *o, uint64_t *ticke
     return e;
 }
 
-/* Snapshots the producer state as of `offset`. The follower learns later changes from the entries. */
-static enum err producers_at(const struct plog *l, int64_t offset, struct buf *out)
-{
-    struct producers *p;
-    struct buf all;
-
-    TRY(producers_new(PRODUCERS_PER_LOG_MAX, env_random(l->store->env), &p));
-    buf_init(&all, CHECKPOINT_BYTES_MAX);
-    enum err e = producers_snapshot(l->producers, &all);
-    e = e == OK ? producers_restore(p, buf_view(&all)) : e;
-    if (e == OK) {
-        (void)producers_truncate(p, offset);
-        e = producers_snapshot(p, out);
-    }
-    producers_free(p);
-    buf_deinit(&all);
-    return e;
-}
-
 enum err plog_origin_get(struct plog *l, struct buf *memory, struct plog_origin *out)
 {
     struct plog_bound first = plog_bound_first(l);
@@ -241,7 +222,7 @@ enum err plog_origin_get(struct plog *l, struct buf *memory, struct plog_origin 
         TRY(buf_add(memory, MIRROR_MAGIC));
         TRY(buf_add(memory, (struct bytes){change, sizeof(change)}));
     }
-    TRY(producers_at(l, out->offset, memory));
+    TRY(plog_export_producers(l, PLOG_EXPORT_FOR_REPLICA, out->offset, memory));
     out->producers = bytes_slice(buf_view(memory), before, SIZE_MAX);
     return OK;
 }

@@ -11,6 +11,7 @@ struct task_job {
     struct store_job job;
     struct plog *log;
     struct plog_task *task;
+    bool makes_dir, made_dir;
     char dir[ENV_PATH_BYTES];
 };
 
@@ -18,13 +19,16 @@ static void task_work(struct store_job *j)
 {
     struct task_job *t = CONTAINER_OF(j, struct task_job, job);
 
-    j->err = t->task->work(t->task, j->env, t->dir);
+    j->err = t->makes_dir ? log_dirs_make(j->env, t->dir) : OK;
+    t->made_dir = t->makes_dir && j->err == OK;
+    j->err = j->err == OK ? t->task->work(t->task, j->env, t->dir) : j->err;
 }
 
 static void task_end(struct store_job *j, enum err e)
 {
     struct task_job *t = CONTAINER_OF(j, struct task_job, job);
 
+    t->log->dir_made = t->log->dir_made || t->made_dir;
     t->task->done(t->task, e);
     plog_unuse(t->log);
     mem_free(t);
@@ -41,7 +45,7 @@ static void task_drop(struct store_job *j)
     task_end(j, ERR_CLOSED);
 }
 
-enum err plog_task_start(struct plog *l, struct plog_task *t)
+static enum err start(struct plog *l, struct plog_task *t, bool makes_dir)
 {
     struct task_job *j = mem_zalloc(1, sizeof(*j));
 
@@ -52,8 +56,19 @@ enum err plog_task_start(struct plog *l, struct plog_task *t)
     j->job = (struct store_job){.work = task_work, .done = task_done, .drop = task_drop};
     j->log = l;
     j->task = t;
+    j->makes_dir = makes_dir;
     plog_dir(l, j->dir);
     l->users++;
     store_submit(l->store, l->store->config.read_lane, &j->job);
     return OK;
+}
+
+enum err plog_task_start(struct plog *l, struct plog_task *t)
+{
+    return start(l, t, false);
+}
+
+enum err plog_task_start_writing(struct plog *l, struct plog_task *t)
+{
+    return start(l, t, !l->dir_made);
 }

@@ -18,3 +18,5 @@ struct plog_task {
 
 /* Starts the task. If this returns ERR_NOMEM, done() will not be called. */
 enum err plog_task_start(struct plog *l, struct plog_task *t);
+/* Like plog_task_start(), but creates the directory first if it does not exist. */
+enum err plog_task_start_writing(struct plog *l, struct plog_task *t);

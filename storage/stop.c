@@ -157,7 +157,8 @@ static void checkpoint_all(struct store *s)
         if (wants && checkpoint_now(l, &to_sync) != OK) {
             checkpoint_failed(l, err_crumb());
         }
-        buf_reset(&l->checkpoint);
+        buf_deinit(&l->checkpoint);
+        buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);
         if (to_sync.count + s->files.len >= s->files_max) {
             rename_synced(s->env, &to_sync);
         }

@@ -25,6 +25,7 @@
 #include "storage/unlinked_file.h"
 
 #include "base/hash_map.h"
+#include "storage/plog_producers.h"
 
 /* -- jobs -- */
 
@@ -191,7 +192,8 @@ struct plog {
     struct producers *producers;
     size_t chunk_bytes; /* of the next tail chunk */
     size_t state_bytes; /* its part of the store's */
-    enum err damage;    /* ERR_CORRUPT: its tail was not what it must be; appends are refused */
+    struct log_spill spill;
+    enum err damage; /* ERR_CORRUPT: its tail was not what it must be; appends are refused */
     struct damage_met met;
     int64_t damage_end; /* offsets below may be asked for in vain: they are damaged, not missing */
 
@@ -312,7 +314,8 @@ struct store {
     uint64_t gather_until_us;
     bool group_ended, gathering; /* since the last commit; the open group waits for the next one */
     bool memory_wanted;          /* an append was turned away because too much is dirty */
-    size_t state_bytes, state_bytes_max; /* of all logs: samples, producers, segments */
+    size_t state_bytes, state_bytes_max; /* of all logs: samples, segments */
+    struct store_spill spill;
     struct disk *disk;
     uint32_t member; /* its index there */
     struct held_space held;

@@ -245,6 +245,7 @@ void store_commit(struct store *s, uint64_t now_us)
     removal_run(s);
     compaction_run(s);
     scrub_run(s);
+    spill_run(s);
     s->gathering = should_gather(s);
     s->gathered = s->gathering ? s->journal.open.entry_count : 0;
     s->group_ended = false;
@@ -280,6 +281,7 @@ uint64_t store_deadline_us(const struct store *s)
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
     at = MIN(at, MIN(bypass_deadline_us(s), held_space_deadline_us(s)));
     at = MIN(at, MIN(deferred_deadline_us(s), loads_deadline_us(s)));
+    at = MIN(at, spill_deadline_us(s));
     at = s->no_memory_until_us == 0 ? at : MIN(at, s->no_memory_until_us);
     at = MIN(at, MAX(s->journal.due_us, s->now_us));
     if (s->gathering || journal_has_news(&s->journal) ||
@@ -319,6 +321,7 @@ static void lists_init(struct store *s)
                           &s->loads.job_queue,
                           &s->loads.turn_queue,
                           &s->removals,
+                          &s->spill.works,
                           &s->bypasses};
 
     for (size_t i = 0; i < COUNT_OF(all); i++) {

@@ -17,6 +17,7 @@
  * WAITING  Both lists are in order of arrival, which is the order of offsets but for duplicates; these wait
  *          behind their elders at no loss. Memory comes back when segments are written, of which nobody
  *          tells: every durable event and a timer of ROOM_RETRY_US try again, and only while somebody waits.
+ * SPILLED  An append whose producer is being loaded from disk also waits in room_waiting. Other producers pass it.
  * LEAD     A change of leader takes some syncs, a client that was refused waits much longer before it tries again. So appends
  *          wait for the news, up to LEAD_WAIT_US.
  * OWNER    append_submit, append_cancel and done(): the request's core. All else: the partition's.
@@ -31,6 +32,7 @@
 #include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
 #include "protocol/batch_copy_range.h"
+#include "storage/plog_producers.h"
 #include "storage/store.h"
 
 enum {
@@ -258,6 +260,12 @@ static bool try_append(struct append *a, struct partition *p)
         refuse(a, p, KAFKA_POLICY_VIOLATION);
         return true;
     }
+    if (batch_has_producer(&a->header) && !plog_admits_producer(p->log, &a->header)) {
+        finish_with_message(a, KAFKA_NOT_ENOUGH_REPLICAS,
+                            "The broker's memory for producers and aborted transactions is full. "
+                            "Retry later, trim the topic, or give the broker more memory.");
+        return true;
+    }
     if (!admit(a, p)) {
         return true;
     }
@@ -282,6 +290,26 @@ static bool try_append(struct append *a, struct partition *p)
 }
 
 /* ---- no leader, no room ---- */
+
+static enum err load_producer(const struct append *a, const struct partition *p)
+{
+    return batch_has_producer(&a->header) && p->replica.role.serving
+               ? plog_load_producer(p->log, a->header.producer_id)
+               : OK;
+}
+
+/* The first parked append that does not wait for its producer to be loaded, or NULL. */
+static struct append *next_parked(const struct partition *p)
+{
+    list_for_each (&p->room_waiting, link) {
+        struct append *a = CONTAINER_OF(link, struct append, link);
+
+        if (load_producer(a, p) != ERR_AGAIN) {
+            return a;
+        }
+    }
+    return NULL;
+}
 
 /* False: it has to wait, nothing happened. */
 static bool take(struct append *a, struct partition *p)
@@ -312,7 +340,13 @@ static bool take(struct append *a, struct partition *p)
         append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
         return true;
     }
-    return try_append(a, p);
+    const enum err e = load_producer(a, p);
+
+    if (e != OK && e != ERR_AGAIN) {
+        append_finish(a, KAFKA_STORAGE_ERROR);
+        return true;
+    }
+    return e == OK && try_append(a, p);
 }
 
 static void retry_parked(struct partition *p);
@@ -365,9 +399,7 @@ static void park(struct append *a, struct partition *p)
 
 static void retry_parked(struct partition *p)
 {
-    while (!list_empty(&p->room_waiting)) {
-        struct append *a = CONTAINER_OF(list_first(&p->room_waiting), struct append, link);
-
+    for (struct append *a; (a = next_parked(p)) != NULL;) {
         if (p->replica.role.serving && !plog_has_room(p->log, a->batch.len) &&
             plog_state(p->log) == OK) {
             break;
@@ -395,7 +427,7 @@ static void append_at_owner(struct partition_op *op, struct partition *p)
         return;
     }
     a->arrived_us = p->core->now_us;
-    if (!list_empty(&p->room_waiting) || !take(a, p)) {
+    if (next_parked(p) != NULL || !take(a, p)) {
         park(a, p);
     }
 }

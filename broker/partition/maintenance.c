@@ -14,6 +14,7 @@
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/partition.h"
+#include "storage/plog_producers.h"
 #include "storage/store.h"
 
 #include <stdlib.h>
@@ -153,8 +154,7 @@ static uint64_t expire_producers(struct core *c, struct core_chore *chore)
         if (link == NULL) {
             return us_of(c, CONFIG_PRODUCER_ID_EXPIRATION_CHECK_INTERVAL_MS);
         }
-        producers_expire(plog_producers(CONTAINER_OF(link, struct partition, producers_link)->log),
-                         before_ms, INT32_MAX);
+        plog_expire_producers(CONTAINER_OF(link, struct partition, producers_link)->log, before_ms);
     }
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "broker/partition/machine.h"
 #include "broker/partition/mirror_access.h"
 #include "storage/plog_mirror.h"
+#include "storage/plog_producers.h"
 
 enum { MARKER_BYTES_MAX = 256 };
 
@@ -41,6 +42,9 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     }
     if (!plog_is_known(p->log)) {
         return KAFKA_STORAGE_ERROR;
+    }
+    if (plog_load_producer(p->log, m->end.producer_id) != OK) {
+        return KAFKA_NOT_ENOUGH_REPLICAS; /* the coordinator retries */
     }
     if (producers_check_end(producers, &m->end) == PRODUCER_FENCED) {
         m->unneeded = transactions_begun_at(partition_transactions(p), m->end.producer_id) < 0;

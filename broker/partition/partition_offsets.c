@@ -4,6 +4,7 @@
  */
 #include "broker/partition/partition.h"
 #include "broker/partition/remote_log.h"
+#include "storage/plog_producers.h"
 
 int64_t partition_high_watermark(const struct partition *p)
 {
@@ -23,17 +24,26 @@ int64_t partition_last_stable(const struct partition *p)
                plog_start(p->log)); /* an open transaction may have begun before the log start */
 }
 
+/* The `last_end` of a producer whose state is still on disk. No batch is accepted with it. */
+enum { END_NOT_LOADED = -2 };
+
 struct producer_fence partition_producer_fence(const struct partition *p, int64_t producer_id)
 {
     return (struct producer_fence){
         .leader_epoch = p->replica.role.epoch,
-        .last_end = producers_last_end(plog_producers(p->log), producer_id),
+        .last_end = plog_load_producer(p->log, producer_id) == OK
+                        ? producers_last_end(plog_producers(p->log), producer_id)
+                        : END_NOT_LOADED,
     };
 }
 
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
                                        struct producer_fence was)
 {
+    if (was.last_end == END_NOT_LOADED &&
+        transactions_begun_at(partition_transactions(p), producer_id) < 0) {
+        return KAFKA_NOT_ENOUGH_REPLICAS;
+    }
     if (was.leader_epoch != p->replica.role.epoch) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }

@@ -6,8 +6,13 @@
  * A manifest allows local deletion, so the owner file and the folder are checked first. A retry with the same range and settings keeps its revision.
  */
 #include "broker/tiering/tiered_log.h"
+#include "storage/plog_producers.h"
+#include "storage/producers/spill.h"
 
-enum { INTERVAL_US = 1000 * 1000 }; /* a busy partition uploads several objects for each manifest */
+enum {
+    EXPORT_WAIT_US = 20 * US_PER_MS,
+    INTERVAL_US = 1000 * 1000
+}; /* a busy partition uploads several objects for each manifest */
 
 struct publication {
     struct remote_job job;
@@ -32,6 +37,26 @@ uint64_t remote_publish_due_us(const struct tiered_log *t)
     return s->published_us == 0 ? 0 : tiered_until_us(t, s->published_us + INTERVAL_US);
 }
 
+/* Returns ERR_AGAIN while spilled producers are being read. */
+static enum err encode_producers(const struct partition *p, int64_t end, struct buf *out)
+{
+    struct producers *all = NULL;
+    struct buf snapshot;
+
+    if (producers_file_count(plog_producers(p->log)) == 0) {
+        return remote_manifest_encode_producers(plog_producers(p->log), end, out);
+    }
+    buf_init(&snapshot, INT32_MAX);
+    enum err e = plog_export_producers(p->log, PLOG_EXPORT_FOR_BUCKET, end, &snapshot);
+
+    e = e == OK ? producers_new(env_random(p->core->env), &all) : e;
+    e = e == OK ? producers_restore(all, buf_view(&snapshot)) : e;
+    e = e == OK ? remote_manifest_encode_producers(all, end, out) : e;
+    producers_free(all);
+    buf_deinit(&snapshot);
+    return e;
+}
+
 /* Adds the partition's producers to the manifest, and encodes it. */
 static enum err encode(const struct partition *p, struct remote_manifest m, struct buf *out)
 {
@@ -40,7 +65,7 @@ static enum err encode(const struct partition *p, struct remote_manifest m, stru
 
     buf_init(&producers, REMOTE_MANIFEST_BYTES_MAX);
     if (image_allows(p->core->image, FEATURE_LEVEL_5)) {
-        e = remote_manifest_encode_producers(plog_producers(p->log), m.range.end, &producers);
+        e = encode_producers(p, m.range.end, &producers);
         m.producers = producers.len == 0 ? BYTES("") : buf_view(&producers);
     }
     e = e == OK ? remote_manifest_write(&m, out) : e;
@@ -101,8 +126,15 @@ static void write_manifest(struct remote_job *j)
                                 .configs = topic->configs,
                                 .config_count = topic->config_count};
 
-    if (encode(p, m, &pub->manifest) != OK) {
-        remote_job_fail(j, "out of memory, or the topic's settings are too long");
+    const enum err e = encode(p, m, &pub->manifest);
+
+    if (e == ERR_AGAIN) {
+        remote_job_sleep(j, EXPORT_WAIT_US, write_manifest);
+        return;
+    }
+    if (e != OK) {
+        remote_job_fail(j, e == ERR_IO ? "cannot read the state of idle producers"
+                                       : "out of memory, or the topic's settings are too long");
         return;
     }
     pub->published = (struct remote_published){{s->revision, s->range.history},

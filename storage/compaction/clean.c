@@ -77,6 +77,7 @@ void clean_deinit(struct cleaning *c)
     buf_deinit(&c->records);
     buf_deinit(&c->rebased);
     mem_free(c->sources);
+    mem_free(c->spilled.at);
     *c = (struct cleaning){.out_file = -1};
 }
 
@@ -693,5 +694,7 @@ enum err clean_step(struct cleaning *c, enum clean_next *next)
 {
     *next = CLEAN_MORE;
     c->step_bytes = 0;
+    TRY(spill_files_add_offsets(c->env, c->dir, &c->spilled, &c->remembered));
+    c->spilled.len = 0;
     return c->mapped ? write_some(c, next) : map_some(c);
 }

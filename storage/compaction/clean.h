@@ -10,6 +10,7 @@
 #include "base/env.h"
 #include "storage/compaction/clean_transactions.h"
 #include "storage/compaction/key_map.h"
+#include "storage/producers/spill.h"
 #include "storage/storage_internal.h"
 
 struct compression;
@@ -48,6 +49,7 @@ struct cleaning {
     uint64_t secret[2];
     /* Sorted int64_t last offsets of the batches that producer state refers to. They are kept even if emptied. */
     struct buf remembered;
+    struct spill_files spilled; /* the first step adds their batches to `remembered` */
 
     struct clean_transactions transactions;
     bool trims; /* set by clean_trim() */

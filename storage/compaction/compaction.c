@@ -400,6 +400,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     to->secret[0] = env_random(env);
     to->secret[1] = env_random(env);
     TRY(producers_remembered(l->producers, &to->remembered));
+    TRY(producers_files(l->producers, &to->spilled));
     to->transactions.keeps_markers = l->must_checkpoint || c->keeps_ends;
     to->keeps_old = c->keeps_ends;
     if (v->trims) {

@@ -25,7 +25,7 @@
  *          | at    | size | field                                                    |
  *          | 0     | 4    | magic "WPRD"                                             |
  *          | 4     | 2    | version: 2 with transactions or markers, else 1          |
- *          | 6     | 2    | zero                                                     |
+ *          | 6     | 2    | how many of the first producers stand for spill files    |
  *          | 8     | 4    | producers that follow                                    |
  *          | 12    | 4    | CRC-32C of bytes 0..11 and of all from 16 on             |
  *          | 16    |      | producers, each:                                         |
@@ -43,19 +43,20 @@
  *          | ...   | 4    | each producer again: newest coordinator epoch, -1: none  |
  *          | ...   |      | transactions (transactions.c)                            |
  *
+ *          A spill file (spill_file.h) has the form of a producer, so that a release without such files can read the snapshot after a
+ *          rollback. The id is the file's number, and the timestamps of five batches hold its other fields.
+ *
  *          Valid if and only if magic, version and CRC match, every field is as said, ids are unique and
  *          the bytes end there.
  */
 #include "storage/producers/producers.h"
 
 #include "base/crc32c.h"
-#include "base/hash_map.h"
-#include "base/list.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "protocol/batch_copy_range.h"
 #include "protocol/wire.h"
-#include "storage/producers/refused.h"
+#include "storage/producers/producers_internal.h"
 
 #include <stdlib.h>
 
@@ -66,6 +67,9 @@ enum {
     SNAPSHOT_CRC_AT = 12,
     SNAPSHOT_PRODUCER_BYTES = 18,
     SNAPSHOT_BATCH_BYTES = 26,
+    SNAPSHOT_FILE_FIELDS = 5,
+    SNAPSHOT_FILE_BYTES = SNAPSHOT_PRODUCER_BYTES + SNAPSHOT_FILE_FIELDS * SNAPSHOT_BATCH_BYTES,
+    BUCKETS_PER_PRODUCER_MAX = 8,
 };
 
 /* The last sequence of a marker, when it is not known whether its epoch is new. */
@@ -73,38 +77,8 @@ enum { ANY_FOLLOWS = -2 };
 
 static const uint8_t snapshot_magic[4] = {'W', 'P', 'R', 'D'};
 
-struct kept_batch {
-    int64_t last_offset, timestamp;
-    int32_t last_sequence, offset_delta;
-};
-
-struct producer_entry {
-    struct map_link by_id;
-    struct list_link by_age;
-    int64_t id;
-    int64_t append_time_ms;
-    int32_t coordinator_epoch;                        /* of its markers; -1: none */
-    int64_t last_end;                                 /* offset of the newest one; -1 */
-    int64_t last_timestamp;                           /* of the newest batch or marker */
-    struct kept_batch batches[PRODUCER_BATCHES_KEPT]; /* oldest first */
-    int16_t epochs[PRODUCER_BATCHES_KEPT];            /* of the batches; never falls */
-    uint8_t count;                                    /* 1..PRODUCER_BATCHES_KEPT */
-    bool whole;
-};
-
-struct producers {
-    struct map by_id;
-    struct list by_age; /* idle longest first */
-    struct transactions *transactions;
-    struct refused refused;
-    size_t count_max;
-    uint64_t seed;
-};
-
-enum err producers_new(size_t count_max, uint64_t seed, struct producers **out)
+enum err producers_new(uint64_t seed, struct producers **out)
 {
-    ASSERT(count_max > 0);
-
     struct producers *p = mem_zalloc(1, sizeof(*p));
 
     if (p == NULL) {
@@ -116,7 +90,6 @@ enum err producers_new(size_t count_max, uint64_t seed, struct producers **out)
         return e;
     }
     list_init(&p->by_age);
-    p->count_max = count_max;
     p->seed = seed;
     *out = p;
     return OK;
@@ -130,6 +103,8 @@ void producers_free(struct producers *p)
     producers_clear(p);
     transactions_free(p->transactions);
     map_deinit(&p->by_id);
+    mem_free(p->files.at);
+    mem_free(p->absent.at);
     mem_free(p);
 }
 
@@ -138,49 +113,46 @@ static bool has_id(const struct map_link *link, const void *id)
     return CONTAINER_OF(link, const struct producer_entry, by_id)->id == *(const int64_t *)id;
 }
 
-static struct producer_entry *find(const struct producers *p, int64_t id)
+struct producer_entry *producer_find(const struct producers *p, int64_t id)
 {
     struct map_link *link = map_find(&p->by_id, map_hash_u64((uint64_t)id, p->seed), has_id, &id);
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct producer_entry, by_id);
 }
 
-static void forget(struct producers *p, struct producer_entry *one)
+void producer_forget(struct producers *p, struct producer_entry *one)
 {
     map_remove(&p->by_id, &one->by_id);
     list_remove(&p->by_age, &one->by_age);
     mem_free(one);
 }
 
-/* Of those that may be forgotten; NULL: there is none. */
-static struct producer_entry *oldest(const struct producers *p)
+void producers_shrink(struct producers *p)
 {
-    list_for_each (&p->by_age, link) {
-        struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
-
-        if (transactions_begun_at(p->transactions, one->id) < 0) {
-            return one;
-        }
+    if (p->by_id.bucket_count <= BUCKETS_PER_PRODUCER_MAX * (p->by_age.len + 2)) {
+        return;
     }
-    return NULL;
+    map_deinit(&p->by_id);
+    p->by_id = (struct map){0};
+    list_for_each (&p->by_age, link) {
+        struct map_link *by_id = &CONTAINER_OF(link, struct producer_entry, by_age)->by_id;
+
+        map_add(&p->by_id, by_id->hash, by_id);
+    }
 }
 
-/* A new entry, the youngest; the oldest makes room for it past the ceiling. NULL: out of memory. */
-static struct producer_entry *remember(struct producers *p, int64_t id)
+struct producer_entry *producer_remember(struct producers *p, int64_t id)
 {
     struct producer_entry *one = mem_zalloc(1, sizeof(*one));
-    struct producer_entry *goes = p->by_age.len < p->count_max ? NULL : oldest(p);
 
     if (one == NULL) {
         return NULL;
-    }
-    if (goes != NULL) {
-        forget(p, goes);
     }
     one->id = id;
     one->coordinator_epoch = -1;
     one->last_end = -1;
     one->whole = true;
+    spill_note_new(p, one);
     map_add(&p->by_id, map_hash_u64((uint64_t)id, p->seed), &one->by_id);
     list_add_last(&p->by_age, &one->by_age);
     return one;
@@ -213,7 +185,7 @@ static bool has_sequence(const struct producer_entry *one)
 
 bool producers_know_sequence(const struct producers *p, int64_t producer_id)
 {
-    return has_sequence(find(p, producer_id));
+    return has_sequence(producer_find(p, producer_id));
 }
 
 void producers_refused(struct producers *p, const struct batch_header *header, int64_t now_ms)
@@ -242,7 +214,7 @@ enum producer_verdict producers_check(const struct producers *p, const struct ba
                                       struct producer_duplicate *duplicate)
 {
     const struct producer_entry *one =
-        batch_has_producer(header) ? find(p, header->producer_id) : NULL;
+        batch_has_producer(header) ? producer_find(p, header->producer_id) : NULL;
 
     if (!has_sequence(one) && refused_before(&p->refused, header) &&
         copy_range_first(header->producer_id, header->base_sequence) < 0) {
@@ -284,7 +256,7 @@ enum producer_verdict producers_check(const struct producers *p, const struct ba
 }
 
 /* Behind the others; the oldest falls off when there is no room. */
-static void keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch)
+void producer_keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch)
 {
     if (one->count == PRODUCER_BATCHES_KEPT) {
         memmove(&one->batches[0], &one->batches[1], sizeof(one->batches) - sizeof(one->batches[0]));
@@ -301,12 +273,12 @@ static void keep_batch(struct producer_entry *one, const struct kept_batch *b, i
 static void keep_epoch(struct producer_entry *one, const struct batch_header *header)
 {
     if (one->count == 0 || header->producer_epoch > one->epochs[one->count - 1]) {
-        keep_batch(one,
-                   &(struct kept_batch){.last_offset = batch_last_offset(header),
-                                        .timestamp = header->max_timestamp,
-                                        .last_sequence =
-                                            one->count == 0 ? ANY_FOLLOWS : BATCH_NO_SEQUENCE},
-                   header->producer_epoch);
+        producer_keep_batch(one,
+                            &(struct kept_batch){
+                                .last_offset = batch_last_offset(header),
+                                .timestamp = header->max_timestamp,
+                                .last_sequence = one->count == 0 ? ANY_FOLLOWS : BATCH_NO_SEQUENCE},
+                            header->producer_epoch);
     }
 }
 
@@ -315,19 +287,20 @@ static void keep_epoch(struct producer_entry *one, const struct batch_header *he
 static struct producer_entry *touch(struct producers *p, const struct batch_header *header,
                                     int64_t append_time_ms, bool *known)
 {
-    struct producer_entry *one = find(p, header->producer_id);
+    struct producer_entry *one = producer_find(p, header->producer_id);
 
     *known = one != NULL && batch_last_offset(header) <= one->batches[one->count - 1].last_offset;
     if (*known) {
         return NULL; /* from the snapshot */
     }
     if (one == NULL) {
-        one = remember(p, header->producer_id);
+        one = producer_remember(p, header->producer_id);
     } else {
         list_remove(&p->by_age, &one->by_age);
         list_add_last(&p->by_age, &one->by_age);
     }
     if (one != NULL) {
+        one->is_spilling = false;
         one->append_time_ms = append_time_ms;
         one->last_timestamp = header->max_timestamp;
     }
@@ -364,14 +337,14 @@ enum err producers_add(struct producers *p, const struct batch_header *header,
         one->count = 0;
         one->whole = false;
     }
-    keep_batch(one,
-               &(struct kept_batch){
-                   .last_offset = batch_last_offset(header),
-                   .timestamp = header->max_timestamp,
-                   .last_sequence = batch_last_sequence(header),
-                   .offset_delta = header->last_offset_delta,
-               },
-               header->producer_epoch);
+    producer_keep_batch(one,
+                        &(struct kept_batch){
+                            .last_offset = batch_last_offset(header),
+                            .timestamp = header->max_timestamp,
+                            .last_sequence = batch_last_sequence(header),
+                            .offset_delta = header->last_offset_delta,
+                        },
+                        header->producer_epoch);
     return OK;
 }
 
@@ -411,7 +384,7 @@ enum err producers_note(struct producers *p, const struct batch *b, int64_t appe
 enum producer_verdict producers_check_end(const struct producers *p,
                                           const struct batch_end_transaction *marker)
 {
-    const struct producer_entry *one = find(p, marker->producer_id);
+    const struct producer_entry *one = producer_find(p, marker->producer_id);
 
     return one != NULL && marker->producer_epoch < one->epochs[one->count - 1] ? PRODUCER_FENCED
                                                                                : PRODUCER_APPEND;
@@ -419,21 +392,21 @@ enum producer_verdict producers_check_end(const struct producers *p,
 
 int32_t producers_coordinator_epoch(const struct producers *p, int64_t producer_id)
 {
-    const struct producer_entry *one = find(p, producer_id);
+    const struct producer_entry *one = producer_find(p, producer_id);
 
     return one == NULL ? -1 : one->coordinator_epoch;
 }
 
 int64_t producers_last_end(const struct producers *p, int64_t producer_id)
 {
-    const struct producer_entry *one = find(p, producer_id);
+    const struct producer_entry *one = producer_find(p, producer_id);
 
     return one == NULL ? -1 : one->last_end;
 }
 
 int16_t producers_epoch(const struct producers *p, int64_t producer_id)
 {
-    const struct producer_entry *one = find(p, producer_id);
+    const struct producer_entry *one = producer_find(p, producer_id);
 
     return one == NULL ? -1 : one->epochs[one->count - 1];
 }
@@ -487,7 +460,7 @@ enum err producers_last_batches(const struct producers *p, int64_t end, struct b
 int64_t producers_open_since_ms(const struct producers *p)
 {
     int64_t oldest = transactions_oldest(p->transactions);
-    const struct producer_entry *one = oldest < 0 ? NULL : find(p, oldest);
+    const struct producer_entry *one = oldest < 0 ? NULL : producer_find(p, oldest);
 
     return one == NULL ? INT64_MAX : one->append_time_ms;
 }
@@ -501,18 +474,21 @@ bool producers_truncate(struct producers *p, int64_t end)
 {
     bool known = true;
 
+    spill_truncate(p, end);
     transactions_truncate(p->transactions, end);
     list_for_each (&p->by_age, link) {
         struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
 
         while (one->count > 0 && one->batches[one->count - 1].last_offset >= end) {
             one->count--;
+            one->is_partial = p->files.len > 0;
         }
+        one->spilled_end = MIN(one->spilled_end, end);
         /* The next marker may stand where the lost one stood, and is another. */
         one->last_end = one->last_end >= end ? -1 : one->last_end;
         if (one->count == 0) {
             known = known && one->whole;
-            forget(p, one);
+            producer_forget(p, one);
         }
     }
     return known;
@@ -521,6 +497,7 @@ bool producers_truncate(struct producers *p, int64_t end)
 void producers_expire(struct producers *p, int64_t before_ms, int max)
 {
     refused_expire(&p->refused, before_ms);
+    spill_expire(p, before_ms);
     list_for_each (&p->by_age, link) {
         struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
         const bool is_recent_copy = one->count > 0 && one->id >= COPY_RANGE_PRODUCER_MIN &&
@@ -530,10 +507,11 @@ void producers_expire(struct producers *p, int64_t before_ms, int max)
             continue;
         }
         if (max-- <= 0 || one->append_time_ms >= before_ms) {
-            return;
+            break;
         }
-        forget(p, one);
+        producer_forget(p, one);
     }
+    producers_shrink(p);
 }
 
 void producers_clear(struct producers *p)
@@ -545,8 +523,9 @@ void producers_clear(struct producers *p)
 
 void producers_forget_sequences(struct producers *p)
 {
+    producers_forget_files(p);
     list_for_each (&p->by_age, link) {
-        forget(p, CONTAINER_OF(link, struct producer_entry, by_age));
+        producer_forget(p, CONTAINER_OF(link, struct producer_entry, by_age));
     }
 }
 
@@ -558,7 +537,7 @@ size_t producers_count(const struct producers *p)
 size_t producers_bytes(const struct producers *p)
 {
     return p->by_age.len * (sizeof(struct producer_entry) + sizeof(struct map_link *)) +
-           transactions_bytes(p->transactions);
+           (size_t)p->files.len * sizeof(struct spill_file) + transactions_bytes(p->transactions);
 }
 
 static uint32_t snapshot_crc(struct bytes snapshot)
@@ -584,6 +563,18 @@ static uint8_t *write_producer(uint8_t *to, const struct producer_entry *one)
         to += SNAPSHOT_BATCH_BYTES;
     }
     return to;
+}
+
+static uint8_t *write_file(uint8_t *to, const struct spill_file *f)
+{
+    const int64_t fields[SNAPSHOT_FILE_FIELDS] = {f->count, f->id_min, f->id_max, f->end,
+                                                  f->expired_before_ms};
+    struct producer_entry as = {.id = f->number, .append_time_ms = f->newest_ms};
+
+    for (int i = 0; i < SNAPSHOT_FILE_FIELDS; i++) {
+        producer_keep_batch(&as, &(struct kept_batch){.last_offset = i, .timestamp = fields[i]}, 0);
+    }
+    return write_producer(to, &as);
 }
 
 enum err producers_remembered(const struct producers *p, struct buf *out)
@@ -618,6 +609,9 @@ static bool has_markers(const struct producers *p)
 
 static enum err write_transactions(const struct producers *p, struct buf *out)
 {
+    for (int32_t i = 0; i < p->files.len; i++) {
+        TRY(buf_add(out, BYTES("\xff\xff\xff\xff"))); /* no coordinator epoch */
+    }
     list_for_each (&p->by_age, link) {
         const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
         uint8_t epoch[sizeof(uint32_t)];
@@ -630,7 +624,8 @@ static enum err write_transactions(const struct producers *p, struct buf *out)
 
 enum err producers_snapshot(const struct producers *p, struct buf *out)
 {
-    size_t bytes = SNAPSHOT_HEADER_BYTES, from = out->len;
+    size_t bytes = SNAPSHOT_HEADER_BYTES + (size_t)p->files.len * SNAPSHOT_FILE_BYTES;
+    size_t from = out->len;
     bool markers = has_markers(p);
 
     list_for_each (&p->by_age, link) {
@@ -645,8 +640,11 @@ enum err producers_snapshot(const struct producers *p, struct buf *out)
 
     memcpy(begin, snapshot_magic, sizeof(snapshot_magic));
     wire_store_u16(begin + 4, markers ? SNAPSHOT_VERSION_TRANSACTIONS : SNAPSHOT_VERSION);
-    wire_store_u16(begin + 6, 0);
-    wire_store_u32(begin + 8, (uint32_t)p->by_age.len);
+    wire_store_u16(begin + 6, (uint16_t)p->files.len);
+    wire_store_u32(begin + 8, (uint32_t)p->files.len + (uint32_t)p->by_age.len);
+    for (int32_t i = 0; i < p->files.len; i++) {
+        to = write_file(to, &p->files.at[i]);
+    }
     list_for_each (&p->by_age, link) {
         to = write_producer(to, CONTAINER_OF(link, const struct producer_entry, by_age));
     }
@@ -680,7 +678,7 @@ static bool read_batch(struct producer_entry *one, const uint8_t *at, int32_t se
         fits = epoch >= one->epochs[i - 1] && b.last_offset > one->batches[i - 1].last_offset;
     }
     if (fits) {
-        keep_batch(one, &b, epoch);
+        producer_keep_batch(one, &b, epoch);
     }
     return fits;
 }
@@ -698,11 +696,11 @@ static enum err read_producer(struct producers *p, struct bytes *rest, int32_t s
     size_t bytes = SNAPSHOT_PRODUCER_BYTES + count * SNAPSHOT_BATCH_BYTES;
 
     if (count < 1 || count > PRODUCER_BATCHES_KEPT || at[17] > 1 || rest->len < bytes || id < 0 ||
-        find(p, id) != NULL) {
+        producer_find(p, id) != NULL) {
         return fail(ERR_CORRUPT, "producer snapshot: invalid entry for producer id %" PRId64, id);
     }
 
-    struct producer_entry *one = remember(p, id);
+    struct producer_entry *one = producer_remember(p, id);
 
     if (one == NULL) {
         return fail(ERR_NOMEM, "out of memory for producer id %" PRId64, id);
@@ -721,7 +719,29 @@ static enum err read_producer(struct producers *p, struct bytes *rest, int32_t s
     return OK;
 }
 
-/* `count` producers stand before it: the newest of them are remembered. */
+/* Turns the producer that was just read into the spill file that it stands for. */
+static enum err take_file(struct producers *p)
+{
+    struct producer_entry *as = CONTAINER_OF(list_last(&p->by_age), struct producer_entry, by_age);
+    const struct spill_file f = {.number = as->id,
+                                 .newest_ms = as->append_time_ms,
+                                 .count = as->batches[0].timestamp,
+                                 .id_min = as->batches[1].timestamp,
+                                 .id_max = as->batches[2].timestamp,
+                                 .end = as->batches[3].timestamp,
+                                 .expired_before_ms = as->batches[4].timestamp};
+
+    if (as->count != SNAPSHOT_FILE_FIELDS || f.count < 1 || f.count > INT32_MAX ||
+        p->files.len == SPILL_FILES_MAX) {
+        return fail(ERR_CORRUPT, "producer snapshot: invalid spill file");
+    }
+    producer_forget(p, as);
+    return ARRAY_APPEND(ARRAY_HEAP, p->files.at, p->files.len, p->files.capacity, f)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for the list of spill files");
+}
+
+/* `count` is the number of spill files and producers. */
 static enum err read_transactions(struct producers *p, struct bytes rest, uint32_t count)
 {
     size_t epochs = (size_t)count * sizeof(uint32_t);
@@ -758,6 +778,7 @@ static enum err read_snapshot(struct producers *p, struct bytes snapshot)
 
     for (uint32_t i = 0; i < count; i++) {
         TRY(read_producer(p, &rest, version == SNAPSHOT_VERSION ? 0 : ANY_FOLLOWS));
+        TRY(i < wire_load_u16(snapshot.at + 6) ? take_file(p) : OK);
     }
     if (version == SNAPSHOT_VERSION_TRANSACTIONS) {
         return read_transactions(p, rest, count);

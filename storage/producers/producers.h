@@ -4,9 +4,9 @@
  *
  * USE      producers_check() before an append says what to do; producers_note() after it (also for batches
  *          met while a log is opened); producers_truncate() when the log's end is cut.
- * LIFE     An idle producer is forgotten after the expiry time (producer.id.expiration.ms); past the
- *          ceiling the one idle longest goes first. Forgetting is always safe: an unknown producer may
- *          begin with any sequence (KIP-360). One whose transaction is open stays.
+ * LIFE     An idle producer is forgotten after the expiry time (producer.id.expiration.ms). An unknown producer may
+ *          begin with any sequence (KIP-360). One whose transaction is open stays. Before it expires, an idle producer may be
+ *          moved to disk (storage/producers/spill.h); the functions here see only what is in memory.
  * OWNER    The log, hence its core. No I/O here: the snapshot is bytes that the log stores in its
  *          checkpoint (format: table in the .c file).
  */
@@ -34,8 +34,8 @@ struct producer_duplicate {
     int64_t base_offset, last_offset, timestamp;
 };
 
-/* count_max: producers kept, at least 1. seed: a random number, for clients choose the ids. ERR_NOMEM. */
-enum err producers_new(size_t count_max, uint64_t seed, struct producers **out);
+/* seed: a random number, for clients choose the ids. ERR_NOMEM. */
+enum err producers_new(uint64_t seed, struct producers **out);
 void producers_free(struct producers *p);
 
 /* `header` is the batch as the client sent it. A duplicate may still be on its way to the disk: answer it
@@ -113,6 +113,6 @@ enum err producers_remembered(const struct producers *p, struct buf *out);
 
 /* The whole state as bytes (version, CRC), appended to `out`. ERR_NOMEM, ERR_LIMIT: `out` is as before. */
 enum err producers_snapshot(const struct producers *p, struct buf *out);
-/* Back; what was known before is forgotten. Of more producers than the ceiling the newest are kept.
+/* Back; what was known before is forgotten.
  * ERR_CORRUPT, ERR_UNSUPPORTED (a version from the future), ERR_NOMEM: nothing is known then. */
 enum err producers_restore(struct producers *p, struct bytes snapshot);

@@ -205,6 +205,25 @@ static int64_t first_open(const struct transactions *t)
     return first == NULL ? NONE_OPEN : first->first_offset;
 }
 
+/* Makes room for one more aborted transaction, or frees unused room. The list grows by an eighth: if it doubled, the lists of a topic's
+ * partitions would all double at once. */
+static enum err fit_aborted(struct transactions *t)
+{
+    struct buf *b = &t->aborted;
+    const size_t needed = b->len + sizeof(struct aborted_transaction), cap = needed + needed / 8;
+
+    if (needed <= b->cap && b->cap <= cap) {
+        return OK;
+    }
+    uint8_t *moved = cap > b->max ? NULL : mem_realloc(b->at, cap);
+
+    if (moved != NULL) {
+        b->at = moved;
+        b->cap = cap;
+    }
+    return needed <= b->cap ? OK : fail(ERR_NOMEM, "out of memory for an aborted transaction");
+}
+
 enum err transactions_end(struct transactions *t, const struct batch_header *marker, bool commit)
 {
     struct transaction *one = find(t, marker->producer_id);
@@ -213,7 +232,7 @@ enum err transactions_end(struct transactions *t, const struct batch_header *mar
         return OK;
     }
     if (!commit) {
-        TRY(buf_reserve(&t->aborted, sizeof(struct aborted_transaction)));
+        TRY(fit_aborted(t));
     }
     drop_open(t, one);
     t->noted_end = batch_next_offset(marker);
@@ -307,10 +326,11 @@ void transactions_start_moved(struct transactions *t, int64_t start)
 {
     size_t gone = aborted_find(&t->aborted, start) * sizeof(struct aborted_transaction);
 
-    /* The remaining entries must be moved, so wait until more than half can be dropped. */
-    if (gone > t->aborted.len / 2) {
+    /* The remaining entries must be moved, so wait until more than an eighth can be dropped. */
+    if (gone > t->aborted.len / 8) {
         t->aborted.len -= gone;
         memmove(t->aborted.at, t->aborted.at + gone, t->aborted.len);
+        (void)fit_aborted(t);
     }
 }
 
@@ -384,7 +404,10 @@ void transactions_forget_aborted(struct transactions *t, struct bytes markers)
             memcpy(t->aborted.at + kept++ * sizeof(a), &a, sizeof(a));
         }
     }
-    t->aborted.len = kept * sizeof(struct aborted_transaction);
+    if (kept < aborted_count(&t->aborted)) {
+        t->aborted.len = kept * sizeof(struct aborted_transaction);
+        (void)fit_aborted(t);
+    }
 }
 
 /* ---- snapshot ---- */
@@ -487,6 +510,7 @@ static enum err read_aborted(struct transactions *t, struct wire_reader *r)
         (count > 0 && aborted_at(&t->aborted, count - 1).last_offset >= a.last_offset)) {
         return fail(ERR_CORRUPT, "an aborted transaction is out of order");
     }
+    TRY(fit_aborted(t));
     return buf_add(&t->aborted, (struct bytes){(const uint8_t *)&a, sizeof(a)});
 }
 

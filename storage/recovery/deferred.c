@@ -267,6 +267,7 @@ static void move_log(struct plog *l, struct store *to)
     list_remove(&from->logs, &l->link);
     list_add_last(&to->logs, &l->link);
     l->store = to;
+    spill_count(l);
     to->state_bytes += l->state_bytes;
     list_for_each (&l->segments, link) {
         struct segment *g = CONTAINER_OF(link, struct segment, link);

@@ -70,7 +70,8 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
     l->stamps_unsaved =
         l->stamps_unsaved ||
         !batch_is_internal(h); /* the journal entries with these times will be removed */
-    return e == ERR_MALFORMED ? ERR_CORRUPT : e;
+    TRY(e == ERR_MALFORMED ? ERR_CORRUPT : e);
+    return spill_at_open(l, false);
 }
 
 /* The first journal entry of this segment that begins after the position; NULL: none. */

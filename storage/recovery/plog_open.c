@@ -447,7 +447,8 @@ static enum err replace_checkpoint(struct opening *o)
     enum err e = is_deferred ? recovery_checkpoint(o, buf_view(&l->checkpoint))
                              : checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
 
-    buf_reset(&l->checkpoint);
+    buf_deinit(&l->checkpoint);
+    buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);
     if (e != OK || is_deferred) {
         return e;
     }
@@ -512,6 +513,7 @@ static enum err open_steps(struct opening *o)
         TRY(take_checkpoint(o));
     }
     TRY(opening_scan(o));
+    TRY(spill_at_open(l, true));
     drop_empty_last(o);
     l->end_lost = l->end.offset + l->end.delta < durable_end;
     int64_t first =
@@ -579,6 +581,13 @@ enum err plog_renew(struct plog *l)
         return fail(e, "%s", why);
     }
     int64_t end = again->end.offset;
+    if (end == l->end.offset) { /* the second opening has replaced the spill files of the first */
+        struct producers *first = l->producers;
+
+        l->producers = again->producers;
+        again->producers = first;
+        spill_count(l);
+    }
     plog_free(again);
     return end == l->stable.offset
                ? OK

@@ -9,6 +9,7 @@
 #include "protocol/record.h"
 #include "storage/plog_discard.h"
 #include "storage/plog_mirror.h"
+#include "storage/plog_producers.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"
 
@@ -27,7 +28,7 @@ enum err plog_new(struct store *s, const struct plog_config *config, struct plog
     if (l == NULL) {
         return fail(ERR_NOMEM, "fake log");
     }
-    if (producers_new(100, 1, &l->producers) != OK) {
+    if (producers_new(1, &l->producers) != OK) {
         mem_free(l);
         return fail(ERR_NOMEM, "fake log");
     }
@@ -437,4 +438,23 @@ struct mirror_entry plog_mirror(const struct plog *l, uint64_t *index)
         *index = 0;
     }
     return (struct mirror_entry){0};
+}
+
+enum err plog_load_producer(struct plog *l, int64_t producer_id)
+{
+    (void)l;
+    (void)producer_id;
+    return OK;
+}
+
+bool plog_admits_producer(struct plog *l, const struct batch_header *header)
+{
+    (void)l;
+    (void)header;
+    return true;
+}
+
+void plog_expire_producers(struct plog *l, int64_t before_ms)
+{
+    producers_expire(l->producers, before_ms, INT32_MAX);
 }

@@ -17,7 +17,6 @@ enum {
     CRC_FROM = 8,
     PRODUCERS_CRC_AT = 12, /* covers everything but the checksum itself */
     PRODUCERS_CRC_END = 16,
-    PRODUCERS_MAX = 100,
     SEGMENT_BYTES = 1 << 20,
 };
 
@@ -83,10 +82,10 @@ static void producers(uint8_t *at, size_t len, bool mended)
 {
     struct producers *p, *again;
     struct buf first, second;
-    enum err e = producers_new(PRODUCERS_MAX, 1, &p);
+    enum err e = producers_new(1, &p);
 
     ASSERT(e == OK);
-    e = producers_new(PRODUCERS_MAX, 2, &again);
+    e = producers_new(2, &again);
     ASSERT(e == OK);
     if (mended) {
         repair_producers(at, len);

@@ -6,11 +6,11 @@
 #include "protocol/wire.h"
 #include "tests/harness/test.h"
 
-static struct producers *producers_or_die(size_t count_max)
+static struct producers *producers_or_die(void)
 {
     struct producers *p = NULL;
 
-    CHECK_OK(producers_new(count_max, 7, &p));
+    CHECK_OK(producers_new(7, &p));
     return p;
 }
 
@@ -59,7 +59,7 @@ static struct sent range(int16_t first, int16_t last)
 
 TEST(no_part_of_a_copied_range_is_appended_twice)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
     const struct batch_header refused = header_of(range(0, 9)), inner = header_of(range(5, 6));
     struct producer_duplicate d;
 
@@ -85,7 +85,7 @@ TEST(no_part_of_a_copied_range_is_appended_twice)
 
 TEST(a_batch_without_producer_id_is_always_appended)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
     struct sent s = {-1, -1, -1, 3, 0};
 
     CHECK_EQ(check(p, s), PRODUCER_APPEND);
@@ -97,7 +97,7 @@ TEST(a_batch_without_producer_id_is_always_appended)
 
 TEST(an_unknown_producer_may_begin_with_any_sequence)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     CHECK_EQ(check(p, (struct sent){4, 3, 77, 1, 0}), PRODUCER_APPEND);
     add(p, (struct sent){4, 3, 77, 1, 0});
@@ -110,7 +110,7 @@ TEST(an_unknown_producer_may_begin_with_any_sequence)
 
 TEST(each_of_the_last_five_batches_is_known_with_its_offset_and_time)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     for (int i = 0; i < 7; i++) {
         add(p, (struct sent){1, 0, 10 * i, 10, 100 + 10 * i});
@@ -137,7 +137,7 @@ TEST(each_of_the_last_five_batches_is_known_with_its_offset_and_time)
 
 TEST(an_older_epoch_is_fenced_and_a_newer_one_begins_at_sequence_zero)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     add(p, (struct sent){1, 4, 0, 5, 0});
     CHECK_EQ(check(p, (struct sent){1, 3, 5, 1, 0}), PRODUCER_FENCED);
@@ -154,7 +154,7 @@ TEST(an_older_epoch_is_fenced_and_a_newer_one_begins_at_sequence_zero)
 
 TEST(sequences_wrap_to_zero_after_the_largest)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     add(p, (struct sent){1, 0, INT32_MAX - 1, 2, 0}); /* ends with the largest */
     CHECK_EQ(check(p, (struct sent){1, 0, 0, 3, 0}), PRODUCER_APPEND);
@@ -166,25 +166,9 @@ TEST(sequences_wrap_to_zero_after_the_largest)
     producers_free(p);
 }
 
-TEST(past_the_ceiling_the_producer_idle_longest_is_forgotten)
-{
-    struct producers *p = producers_or_die(3);
-
-    for (int i = 1; i <= 3; i++) {
-        add(p, (struct sent){i, 0, 0, 1, i});
-    }
-    add(p, (struct sent){1, 0, 1, 1, 4});
-    add(p, (struct sent){9, 0, 0, 1, 5});
-    CHECK_EQ(producers_count(p), 3);
-    CHECK_EQ(check(p, (struct sent){1, 0, 1, 1, 0}), PRODUCER_DUPLICATE);
-    CHECK_EQ(check(p, (struct sent){2, 0, 0, 1, 0}), PRODUCER_APPEND);
-    CHECK_EQ(check(p, (struct sent){3, 0, 0, 1, 0}), PRODUCER_DUPLICATE);
-    producers_free(p);
-}
-
 TEST(idle_producers_expire_oldest_first_and_no_more_than_asked_for)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     for (int i = 1; i <= 5; i++) {
         add(p, (struct sent){i, 0, 0, 1, i}); /* at 5000 + i */
@@ -202,7 +186,7 @@ TEST(idle_producers_expire_oldest_first_and_no_more_than_asked_for)
 
 TEST(truncation_brings_back_the_state_before_it)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     add(p, (struct sent){1, 0, 0, 5, 0});
     add(p, (struct sent){1, 0, 5, 5, 5});
@@ -223,7 +207,7 @@ TEST(truncation_brings_back_the_state_before_it)
 /* A producer has five batches on their way; a new leader may have none of them, and the five before may be sent again. */
 TEST(a_cut_of_five_batches_leaves_the_five_before_known)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     for (int i = 0; i < 12; i++) {
         add(p, (struct sent){1, 0, i, 1, i});
@@ -239,7 +223,7 @@ TEST(a_cut_of_five_batches_leaves_the_five_before_known)
 
 TEST(truncation_deeper_than_what_is_kept_says_so)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     for (int i = 0; i < PRODUCER_BATCHES_KEPT + 1; i++) {
         add(p, (struct sent){1, 0, i, 1, i});
@@ -254,7 +238,7 @@ TEST(truncation_deeper_than_what_is_kept_says_so)
 
 TEST(a_batch_met_again_changes_nothing)
 {
-    struct producers *p = producers_or_die(10);
+    struct producers *p = producers_or_die();
 
     add(p, (struct sent){1, 0, 0, 1, 0});
     add(p, (struct sent){1, 0, 1, 1, 1});
@@ -265,7 +249,7 @@ TEST(a_batch_met_again_changes_nothing)
 
 static struct producers *filled(void)
 {
-    struct producers *p = producers_or_die(100);
+    struct producers *p = producers_or_die();
 
     for (int i = 0; i < 300; i++) {
         add(p, (struct sent){i % 20, (int16_t)(i / 100), (i % 100) / 20 * 3, 3, 3 * i});
@@ -275,7 +259,7 @@ static struct producers *filled(void)
 
 TEST(a_snapshot_comes_back_the_same)
 {
-    struct producers *p = filled(), *q = producers_or_die(100);
+    struct producers *p = filled(), *q = producers_or_die();
     struct buf first, second;
 
     buf_init(&first, 1 << 20);
@@ -299,7 +283,7 @@ TEST(a_snapshot_comes_back_the_same)
 
 TEST(an_empty_snapshot_comes_back_empty)
 {
-    struct producers *p = producers_or_die(1);
+    struct producers *p = producers_or_die();
     struct buf b;
 
     buf_init(&b, 1 << 20);
@@ -309,22 +293,6 @@ TEST(an_empty_snapshot_comes_back_empty)
     CHECK_EQ(producers_count(p), 0);
     buf_deinit(&b);
     producers_free(p);
-}
-
-TEST(a_smaller_ceiling_keeps_the_newest_of_a_snapshot)
-{
-    struct producers *p = filled(), *q = producers_or_die(4);
-    struct buf b;
-
-    buf_init(&b, 1 << 20);
-    CHECK_OK(producers_snapshot(p, &b));
-    CHECK_OK(producers_restore(q, buf_view(&b)));
-    CHECK_EQ(producers_count(q), 4);
-    CHECK_EQ(check(q, (struct sent){19, 2, 12, 3, 0}), PRODUCER_DUPLICATE);
-    CHECK_EQ(check(q, (struct sent){15, 1, 12, 3, 0}), PRODUCER_APPEND); /* unknown */
-    buf_deinit(&b);
-    producers_free(p);
-    producers_free(q);
 }
 
 struct views {
@@ -350,7 +318,7 @@ static struct views views_of(const struct producers *p)
 
 TEST(operators_see_epochs_sequences_and_open_transactions)
 {
-    struct producers *p = producers_or_die(10), *q = producers_or_die(10);
+    struct producers *p = producers_or_die(), *q = producers_or_die();
     struct batch_header in_transaction = header_of((struct sent){8, 3, -1, 2, 10});
     struct batch_header marker = header_of((struct sent){8, 3, -1, 1, 12});
     struct buf b;
@@ -395,7 +363,7 @@ TEST(operators_see_epochs_sequences_and_open_transactions)
 
 TEST(a_damaged_snapshot_is_refused_whole)
 {
-    struct producers *p = filled(), *q = producers_or_die(100);
+    struct producers *p = filled(), *q = producers_or_die();
     struct buf b;
 
     buf_init(&b, 1 << 20);
@@ -430,7 +398,7 @@ TEST(producers_survive_every_failed_allocation)
         enum err e;
 
         mem_fail_nth(nth);
-        e = producers_new(100, 1, &p);
+        e = producers_new(1, &p);
         if (e == OK) {
             e = producers_restore(p, buf_view(&b));
         }

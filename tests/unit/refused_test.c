@@ -28,7 +28,7 @@ TEST(a_refused_first_batch_is_not_overtaken)
         struct batch_header first = sent(7, 3, 40), marker = sent(7, 3, -1);
         struct producers *p;
 
-        CHECK_OK(producers_new(10, 1, &p));
+        CHECK_OK(producers_new(1, &p));
         if (marked == 1) {
             CHECK_OK(producers_end(p, &marker, &(struct batch_end_transaction){0}, 1000));
         }
@@ -53,7 +53,7 @@ TEST(refused_batches_wrap_around_expire_and_are_bounded)
 {
     struct producers *p;
 
-    CHECK_OK(producers_new(10, 1, &p));
+    CHECK_OK(producers_new(1, &p));
     refuse(p, sent(0, 0, INT32_MAX));
     CHECK(!is_accepted(p, sent(0, 0, 0)));
     for (int64_t id = 1; id <= REFUSED_MAX; id++) {

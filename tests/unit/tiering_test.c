@@ -75,7 +75,7 @@ TEST(a_manifest_lists_the_last_uploaded_batches_of_idempotent_producers)
     struct producer_batch b;
     struct buf encoded, out;
 
-    CHECK_OK(producers_new(1, 0, &producers));
+    CHECK_OK(producers_new(0, &producers));
     for (; h.base_offset <= m.range.end; h.base_offset += 2) {
         CHECK_OK(producers_add(producers, &h, 0));
         h.base_sequence = batch_sequence_add(h.base_sequence, 2);

@@ -328,7 +328,7 @@ TEST(a_marker_with_a_new_epoch_fences_the_producer_until_it_is_cut_off)
 {
     struct producers *p = NULL;
 
-    CHECK_OK(producers_new(10, 1, &p));
+    CHECK_OK(producers_new(1, &p));
     add(p, (struct sent){7, 3, 0, 0});
     end(p, (struct sent){7, 3, 0, 1}, 4); /* the producer continues in the same epoch */
     CHECK_EQ(check(p, (struct sent){7, 3, 1, 0}), PRODUCER_APPEND);
@@ -357,7 +357,7 @@ TEST(a_producer_is_not_forgotten_while_its_transaction_is_open)
 {
     struct producers *p = NULL;
 
-    CHECK_OK(producers_new(3, 1, &p));
+    CHECK_OK(producers_new(1, &p));
     for (int i = 0; i < 10; i++) {
         add(p, (struct sent){i, 0, 0, i});
     }

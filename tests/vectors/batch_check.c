@@ -168,7 +168,7 @@ static bool check_verdict(struct vector *v)
 {
     struct producers *p;
 
-    ASSERT(producers_new(16, 1, &p) == OK);
+    ASSERT(producers_new(1, &p) == OK);
     bool same = same_verdict(v, p);
     producers_free(p);
     return same;

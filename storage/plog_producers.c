@@ -1,0 +1,595 @@
+/* storage/plog_producers.c: decides when producers are spilled, and runs the jobs on their files.
+ *
+ * POLICY   Above SPILL_PERCENT of the limit, the core's log with the most producers spills the half that was idle longest. So does a log
+ *          with more than PRODUCERS_PER_LOG_MAX, which bounds the size of its checkpoint.
+ * JOBS     A log runs one job at a time. Jobs start only in spill_run(), and the logs take turns.
+ * CHARGE   State is charged twice, because a checkpoint holds a copy of it until the checkpoint is written.
+ */
+#include "storage/plog_producers.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/memory_budget.h"
+#include "protocol/batch_copy_range.h"
+#include "storage/plog_task.h"
+#include "storage/producers/spill_job.h"
+#include "storage/storage_internal.h"
+
+enum {
+    COPIES = 2,
+    SPILL_PERCENT = 70,
+    REFUSE_PERCENT = 90,
+    SPILL_CHUNKS_MIN = 4, /* a core with fewer chunks of the budget leaves spilling to the others */
+    FEW_PRODUCERS = 4,    /* a log with at most this many is never held back */
+    PINNED_BYTES_FREE = 2048, /* a log may always pin this much */
+    PINNED_PART = 4,          /* and at most this part of the node's limit */
+    MARKS_MAX = PRODUCERS_PER_LOG_MAX * 3 / 2,
+    OPEN_STEP_PRODUCERS = 2048,
+    SCRATCH_PRODUCERS_MAX = 256,
+    RUNNING_MAX = 2, /* jobs of a core that read, and as many that write */
+    CHECK_US = US_PER_S,
+    EXPORT_KEPT_US = 10 * US_PER_S,
+    WARN_US = 60 * US_PER_S,
+};
+
+struct spill_export {
+    enum { EXPORT_NONE, EXPORT_WANTED, EXPORT_READY } state;
+    int64_t offset;
+    uint64_t version, until_us; /* of a ready one */
+    struct buf snapshot;
+};
+
+/* What a log waits for. */
+struct spill_work {
+    struct list_link link; /* in store_spill.works */
+    struct plog *log;
+    struct spill_task *task; /* the running job, or NULL */
+    bool wants_write, wants_sweep, wrote_last;
+    int64_t ids[PRODUCERS_LOAD_MAX]; /* to load */
+    size_t id_count;
+    struct spill_export exports[PLOG_EXPORT_COUNT];
+    enum err read_err; /* of the last load or export; reported until read_after_us */
+    uint64_t read_after_us;
+};
+
+struct spill_task {
+    struct plog_task task;
+    struct plog *log;
+    uint64_t version;
+    struct spill_job job;
+};
+
+/* ---- accounting ---- */
+
+/* A scratch store is used by a helper thread, which must not touch the core's account. */
+static bool is_scratch(const struct store *s)
+{
+    return s->chunks == NULL;
+}
+
+static struct memory_account *account_of(const struct store *s)
+{
+    return s->config.memory == NULL || is_scratch(s) ? NULL : &s->config.memory[MEMORY_PRODUCERS];
+}
+
+static bool holds_much(const struct memory_account *a)
+{
+    return a != NULL && a->bytes > SPILL_CHUNKS_MIN * a->chunk_bytes;
+}
+
+static bool is_above(const struct store *s, int percent)
+{
+    return holds_much(account_of(s)) && memory_excess(account_of(s), percent) > 0;
+}
+
+void spill_count(struct plog *l)
+{
+    const size_t bytes = COPIES * producers_bytes(l->producers), before = l->spill.charged_bytes;
+    struct store *s = l->store;
+
+    if (bytes == before || l->gone || is_scratch(s)) {
+        return;
+    }
+    struct memory_account *a = account_of(s);
+
+    l->spill.charged_bytes = bytes;
+    l->spill.files_on_disk = MAX(l->spill.files_on_disk, producers_file_count(l->producers));
+    if (producers_count(l->producers) > PRODUCERS_PER_LOG_MAX && !s->spill.has_large_log) {
+        s->spill.has_large_log = true;
+        s->spill.check_us = 0;
+    }
+    if (a != NULL && bytes < before) {
+        memory_release(a, before - bytes);
+    } else if (a != NULL) {
+        const size_t borrowed = a->borrowed_bytes;
+
+        memory_charge(a, bytes - before);
+        memory_user_adds(a, MEMORY_USER_TOPIC, bytes_of(l->topic), bytes - before);
+        if (a->borrowed_bytes != borrowed && is_above(s, SPILL_PERCENT)) {
+            s->spill.check_us = 0;
+            s->spill.is_behind = s->spill.running[true] > 0 && is_above(s, 100);
+        }
+    }
+}
+
+bool spill_holds_back(const struct plog *l)
+{
+    if (l->store->spill.is_behind) {
+        return l->role == PLOG_RECORDS && producers_count(l->producers) > FEW_PRODUCERS;
+    }
+    return l->spill.work != NULL && l->spill.work->wants_write &&
+           producers_count(l->producers) > 2 * (size_t)PRODUCERS_PER_LOG_MAX;
+}
+
+static bool may_pin_more(const struct plog *l, const struct memory_account *a)
+{
+    const size_t pinned = producers_pinned_bytes(l->producers);
+
+    return pinned <= PINNED_BYTES_FREE ||
+           (memory_excess(a, REFUSE_PERCENT) == 0 &&
+            pinned <= memory_budget_limit_max(a->budget, a->kind) / PINNED_PART);
+}
+
+bool plog_admits_producer(struct plog *l, const struct batch_header *header)
+{
+    const int64_t id = header->producer_id;
+    const bool is_mark = copy_range_first(id, header->base_sequence) >= 0;
+    struct memory_account *a = account_of(l->store);
+    bool admits = true;
+
+    if (a == NULL || a->budget == NULL) {
+        return true;
+    }
+    if ((is_mark || l->spill.has_failed) && producers_epoch(l->producers, id) < 0) {
+        admits = is_mark ? producers_count(l->producers) < MARKS_MAX && may_pin_more(l, a)
+                         : !is_above(l->store, 100);
+    }
+    if (admits && batch_is_transactional(header) &&
+        transactions_begun_at(producers_transactions(l->producers), id) < 0) {
+        admits = may_pin_more(l, a);
+    }
+    a->refusals += !admits;
+    return admits;
+}
+
+/* ---- jobs ---- */
+
+/* Changes when the log is truncated or reset, or when its list of files loses an entry. */
+static uint64_t version_of(const struct plog *l)
+{
+    return ((uint64_t)l->cut_count << 32) + producers_generation(l->producers);
+}
+
+static bool may_warn(struct store *s)
+{
+    const bool may = s->now_us >= s->spill.quiet_until_us;
+
+    s->spill.quiet_until_us = may ? s->now_us + WARN_US : s->spill.quiet_until_us;
+    return may;
+}
+
+/* Until a reset is durable, the checkpoint on disk needs its files. */
+static bool may_sweep(const struct plog *l)
+{
+    return !l->cut.pending && !l->must_checkpoint;
+}
+
+static enum err write_begin(struct plog *l, int percent, struct spill_job *j)
+{
+    j->kind = SPILL_WRITE;
+    TRY(producers_spill_begin(l->producers, percent, env_random(l->store->env), &j->spill));
+    j->sweeps = j->spill.file.count == 0 && may_sweep(l);
+    return producers_files(l->producers, &j->files);
+}
+
+static void write_end(struct plog *l, const struct spill_job *j, enum err e)
+{
+    struct store *s = l->store;
+    const size_t count = e == OK ? producers_spill_end(l->producers, &j->spill) : 0;
+
+    if (is_above(s, SPILL_PERCENT)) {
+        account_of(s)->evictions += count;
+    }
+    l->spill.write_after_us = e == OK ? 0 : s->now_us + CHECK_US;
+    l->spill.has_failed = e != OK && j->spill.batches.len > 0;
+    if (l->spill.has_failed && may_warn(s)) {
+        log_warn("cannot move idle producers to disk; they stay in memory",
+                 "topic=%s partition=%d error=%s: %s", l->topic, l->key.partition, err_name(e),
+                 err_cause(e));
+    }
+    spill_count(l);
+}
+
+static enum err load_end(struct plog *l, const struct spill_job *j)
+{
+    for (int32_t i = 0; i < j->found.len; i++) {
+        TRY(producers_merge(l->producers, &j->found.at[i]));
+    }
+    for (size_t i = 0; i < j->id_count; i++) {
+        TRY(producers_set_loaded(l->producers, j->ids[i]));
+    }
+    return OK;
+}
+
+static enum err export_begin(const struct plog *l, int64_t offset, struct spill_job *j)
+{
+    j->kind = SPILL_EXPORT;
+    j->offset = offset;
+    j->seed = env_random(l->store->env);
+    buf_init(&j->snapshot, CHECKPOINT_BYTES_MAX);
+    return producers_snapshot(l->producers, &j->snapshot);
+}
+
+static void export_drop(struct spill_export *x)
+{
+    buf_deinit(&x->snapshot);
+    *x = (struct spill_export){0};
+}
+
+static void export_end(struct plog *l, struct spill_job *j)
+{
+    for (int i = 0; i < PLOG_EXPORT_COUNT; i++) {
+        struct spill_export *x = &l->spill.work->exports[i];
+
+        if (x->state != EXPORT_WANTED || x->offset != j->offset) {
+            continue;
+        }
+        *x = (struct spill_export){EXPORT_READY, j->offset, version_of(l),
+                                   l->store->now_us + EXPORT_KEPT_US, j->snapshot};
+        j->snapshot = (struct buf){0};
+        if (j->omitted_ms != 0 && (i == PLOG_EXPORT_FOR_REPLICA || may_warn(l->store))) {
+            log_warn(
+                "too many producers to copy; the copy will not recognize retries of producers "
+                "that have been idle for longer than this",
+                "topic=%s partition=%d copy=%s idle_ms=%" PRId64, l->topic, l->key.partition,
+                i == PLOG_EXPORT_FOR_REPLICA ? "replica" : "bucket",
+                store_now(l->store).latest_ms - j->omitted_ms);
+        }
+        return;
+    }
+}
+
+/* Applies the result of a job, or the error that kept it from starting. */
+static void job_end(struct plog *l, struct spill_job *j, enum err e)
+{
+    struct spill_work *w = l->spill.work;
+
+    if (j->kind == SPILL_WRITE) {
+        w->wants_write = false;
+        l->store->spill.check_us = 0;
+        write_end(l, j, e);
+        return;
+    }
+    if (e == OK && j->kind == SPILL_LOAD) {
+        e = load_end(l, j);
+        spill_count(l);
+    } else if (e == OK && j->kind == SPILL_EXPORT) {
+        export_end(l, j);
+    }
+    w->read_err = e;
+    w->read_after_us = l->store->now_us + CHECK_US;
+    if (e != OK && may_warn(l->store)) {
+        log_warn("cannot read the state of idle producers; their requests fail and are retried",
+                 "topic=%s partition=%d error=%s", l->topic, l->key.partition, err_name(e));
+    } else if (j->lost_count > 0 && may_warn(l->store)) {
+        log_error(
+            "a file with the state of idle producers is corrupt or missing; a retry by one of "
+            "them may be stored twice",
+            "topic=%s partition=%d batches=%" PRId64, l->topic, l->key.partition, j->lost_count);
+    }
+}
+
+static enum err task_work(struct plog_task *pt, struct env *env, const char *dir)
+{
+    struct spill_task *t = CONTAINER_OF(pt, struct spill_task, task);
+
+    return spill_job_run(&t->job, env, dir);
+}
+
+static void task_done(struct plog_task *pt, enum err e)
+{
+    struct spill_task *t = CONTAINER_OF(pt, struct spill_task, task);
+    struct plog *l = t->log;
+
+    if (l->spill.work != NULL) {
+        struct store_spill *all = &l->store->spill;
+
+        l->spill.work->task = NULL;
+        list_remove(&all->works, &l->spill.work->link);
+        list_add_last(&all->works, &l->spill.work->link);
+        all->running[t->job.kind == SPILL_WRITE]--;
+        all->has_news = true;
+        if (e != ERR_CLOSED && t->version == version_of(l)) {
+            job_end(l, &t->job, e);
+        }
+        all->is_behind = all->is_behind && is_above(l->store, 100);
+    }
+    spill_job_deinit(&t->job);
+    mem_free(t);
+}
+
+static const struct spill_export *wanted_export(const struct spill_work *w)
+{
+    for (int i = 0; i < PLOG_EXPORT_COUNT; i++) {
+        if (w->exports[i].state == EXPORT_WANTED) {
+            return &w->exports[i];
+        }
+    }
+    return NULL;
+}
+
+static bool wants_read(const struct spill_work *w)
+{
+    return w->read_err == OK &&
+           (w->id_count > 0 || wanted_export(w) != NULL || (w->wants_sweep && may_sweep(w->log)));
+}
+
+static enum err read_begin(struct spill_work *w, struct spill_job *j)
+{
+    const struct spill_export *x = wanted_export(w);
+    const struct plog *l = w->log;
+
+    j->sweeps = w->wants_sweep && may_sweep(l);
+    w->wants_sweep = w->wants_sweep && !j->sweeps;
+    if (x != NULL) {
+        TRY(export_begin(l, x->offset, j));
+    } else {
+        for (size_t i = 0; i < w->id_count; i++) {
+            j->ids[j->id_count] = w->ids[i];
+            j->id_count += !producers_is_loaded(l->producers, w->ids[i]);
+        }
+        w->id_count = 0;
+        j->kind = SPILL_LOAD;
+    }
+    return producers_files(l->producers, &j->files);
+}
+
+static void task_start(struct spill_work *w, bool writes)
+{
+    struct plog *l = w->log;
+    struct spill_task *t = mem_zalloc(1, sizeof(*t));
+
+    if (t == NULL) {
+        return; /* until the next check */
+    }
+    t->task = (struct plog_task){task_work, task_done};
+    t->log = l;
+    t->version = version_of(l);
+    enum err e = writes ? write_begin(l, 50, &t->job) : read_begin(w, &t->job);
+
+    e = e == OK ? (writes ? plog_task_start_writing : plog_task_start)(l, &t->task) : e;
+    if (e == OK) {
+        w->task = t;
+        l->store->spill.running[writes]++;
+        return;
+    }
+    job_end(l, &t->job, e);
+    spill_job_deinit(&t->job);
+    mem_free(t);
+}
+
+/* ---- scheduling ---- */
+
+static enum err work_get(struct plog *l, struct spill_work **out)
+{
+    if (l->spill.work == NULL) {
+        l->spill.work = mem_zalloc(1, sizeof(*l->spill.work));
+        if (l->spill.work == NULL) {
+            return fail(ERR_NOMEM, "out of memory for work on spilled producers");
+        }
+        l->spill.work->log = l;
+        list_add_last(&l->store->spill.works, &l->spill.work->link);
+    }
+    l->store->spill.has_news = true;
+    *out = l->spill.work;
+    return OK;
+}
+
+static void work_free(struct spill_work *w)
+{
+    struct store_spill *all = &w->log->store->spill;
+
+    if (w->task != NULL) {
+        all->running[w->task->job.kind == SPILL_WRITE]--;
+        all->has_news = true;
+    }
+    for (int i = 0; i < PLOG_EXPORT_COUNT; i++) {
+        export_drop(&w->exports[i]);
+    }
+    list_remove(&all->works, &w->link);
+    w->log->spill.work = NULL;
+    mem_free(w);
+}
+
+void spill_detach(struct plog *l)
+{
+    if (l->spill.work != NULL) {
+        work_free(l->spill.work);
+    }
+    if (account_of(l->store) != NULL) {
+        memory_release(account_of(l->store), l->spill.charged_bytes);
+    }
+    l->spill.charged_bytes = 0;
+}
+
+/* Drops old errors and exports, and frees `w` if nothing is left. */
+static void work_tidy(struct spill_work *w, uint64_t now_us)
+{
+    w->read_err = now_us < w->read_after_us ? w->read_err : OK;
+    bool is_needed =
+        w->task != NULL || w->wants_write || w->wants_sweep || w->id_count > 0 || w->read_err != OK;
+
+    for (int i = 0; i < PLOG_EXPORT_COUNT; i++) {
+        if (w->exports[i].state == EXPORT_READY && now_us >= w->exports[i].until_us) {
+            export_drop(&w->exports[i]);
+        }
+        is_needed = is_needed || w->exports[i].state != EXPORT_NONE;
+    }
+    if (!is_needed) {
+        work_free(w);
+    }
+}
+
+/* Lets the log with the most producers spill, if it should. */
+static void select_log(struct store *s)
+{
+    size_t most = is_above(s, SPILL_PERCENT) ? 1 : PRODUCERS_PER_LOG_MAX;
+    struct plog *selected = NULL;
+    struct spill_work *w;
+    int writers = 0;
+
+    s->spill.check_us = s->now_us + CHECK_US;
+    if ((most > 1 && !s->spill.has_large_log) || s->spill.running[true] == RUNNING_MAX) {
+        return;
+    }
+    s->spill.has_large_log = false;
+    list_for_each (&s->logs, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, link);
+        const size_t count = l->gone ? 0 : producers_count(l->producers);
+
+        s->spill.has_large_log = s->spill.has_large_log || count > PRODUCERS_PER_LOG_MAX;
+        if (l->spill.work != NULL && l->spill.work->wants_write) {
+            writers++;
+        } else if (count > most && s->now_us >= l->spill.write_after_us) {
+            most = count;
+            selected = l;
+        }
+    }
+    if (selected != NULL && writers < RUNNING_MAX && work_get(selected, &w) == OK) {
+        w->wants_write = true;
+        s->spill.check_us = 0;
+    }
+}
+
+void spill_run(struct store *s)
+{
+    struct store_spill *all = &s->spill;
+
+    if (s->now_us >= all->check_us) {
+        select_log(s);
+    } else if (!all->has_news) {
+        return;
+    }
+    all->has_news = false;
+    list_for_each (&all->works, link) {
+        struct spill_work *w = CONTAINER_OF(link, struct spill_work, link);
+        /* Reads and writes alternate, so that a flood cannot starve either. */
+        const bool reads = wants_read(w) && all->running[false] < RUNNING_MAX &&
+                           (w->wrote_last || !w->wants_write);
+
+        if (w->task == NULL && (reads || w->wants_write)) {
+            w->wrote_last = !reads;
+            task_start(w, !reads);
+        }
+        work_tidy(w, s->now_us);
+    }
+    const bool was_behind = all->is_behind;
+
+    all->is_behind = all->running[true] > 0 && is_above(s, 100);
+    all->has_news = was_behind && !all->is_behind; /* one more turn, for the appends that wait */
+}
+
+uint64_t spill_deadline_us(const struct store *s)
+{
+    const struct store_spill *all = &s->spill;
+
+    if (all->has_news) {
+        return s->now_us;
+    }
+    return !list_empty(&all->works) || all->has_large_log || holds_much(account_of(s))
+               ? MAX(all->check_us, s->now_us)
+               : UINT64_MAX;
+}
+
+/* ---- startup ---- */
+
+enum err spill_at_open(struct plog *l, bool is_last)
+{
+    const size_t count = producers_count(l->producers);
+    struct store *s = l->store;
+    char dir[ENV_PATH_BYTES];
+    enum err e = OK;
+
+    if (count < (is_last ? FEW_PRODUCERS : l->spill.count_at_open + OPEN_STEP_PRODUCERS)) {
+        return OK;
+    }
+    spill_count(l);
+    if (is_above(s, SPILL_PERCENT) || count > 2 * (size_t)PRODUCERS_PER_LOG_MAX ||
+        (is_scratch(s) && count > SCRATCH_PRODUCERS_MAX)) {
+        plog_dir(l, dir);
+        while (e == OK) {
+            struct spill_job j = {0};
+
+            e = write_begin(l, 100, &j);
+            e = e == OK ? spill_job_run(&j, s->env, dir) : e;
+            write_end(l, &j, e);
+            spill_job_deinit(&j);
+        }
+    }
+    l->spill.count_at_open = producers_count(l->producers);
+    return e == ERR_NOSPACE && l->role == PLOG_RECORDS && (is_scratch(s) || is_above(s, 100)) ? e
+                                                                                              : OK;
+}
+
+/* ---- requests of the log's owner ---- */
+
+enum err plog_load_producer(struct plog *l, int64_t producer_id)
+{
+    struct spill_work *w;
+
+    if (producers_is_loaded(l->producers, producer_id)) {
+        return OK;
+    }
+    TRY(l->store == NULL ? ERR_CLOSED : work_get(l, &w));
+    TRY(w->read_err);
+    for (size_t i = 0; w->id_count < PRODUCERS_LOAD_MAX && i < w->id_count; i++) {
+        if (w->ids[i] == producer_id) {
+            return ERR_AGAIN;
+        }
+    }
+    if (w->id_count < PRODUCERS_LOAD_MAX) {
+        w->ids[w->id_count++] = producer_id;
+    }
+    return ERR_AGAIN;
+}
+
+void plog_expire_producers(struct plog *l, int64_t before_ms)
+{
+    struct spill_work *w;
+
+    producers_expire(l->producers, before_ms, INT32_MAX);
+    if (producers_file_count(l->producers) < l->spill.files_on_disk && work_get(l, &w) == OK) {
+        l->spill.files_on_disk = producers_file_count(l->producers);
+        w->wants_sweep = true;
+    }
+    spill_count(l);
+}
+
+enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t offset,
+                               struct buf *out)
+{
+    struct spill_work *w;
+    enum err e;
+
+    if (producers_file_count(l->producers) == 0 || offset == 0) {
+        struct spill_job j = {0};
+
+        e = export_begin(l, offset, &j);
+        e = e == OK ? spill_job_run(&j, NULL, NULL) : e;
+        e = e == OK ? buf_add(out, buf_view(&j.snapshot)) : e;
+        spill_job_deinit(&j);
+        return e;
+    }
+    TRY(work_get(l, &w));
+    struct spill_export *x = &w->exports[purpose];
+
+    if (x->state == EXPORT_READY && x->offset == offset && x->version == version_of(l)) {
+        e = buf_add(out, buf_view(&x->snapshot));
+        export_drop(x);
+        return e;
+    }
+    export_drop(x);
+    TRY(w->read_err);
+    *x = (struct spill_export){.state = EXPORT_WANTED, .offset = offset};
+    return ERR_AGAIN;
+}

@@ -1,0 +1,57 @@
+/* storage/plog_producers.h: keeps the producer state of a core's logs within MEMORY_PRODUCERS.
+ *
+ * Idle producers are spilled to files (storage/producers/spill.h), on every replica and during startup. While the spills are behind,
+ * plog_has_room() is false for logs with several producers. What cannot be spilled is limited by plog_admits_producer().
+ * Everything runs on the log's core. There are no callbacks: after ERR_AGAIN, call again a little later.
+ */
+#pragma once
+
+#include "storage/plog.h"
+
+/* Returns OK if plog_producers() has all that the log knows about this producer. A leader needs that before it validates a batch or a
+ * marker. Otherwise starts to load the producer and returns ERR_AGAIN, or returns the error of a recent attempt. */
+enum err plog_load_producer(struct plog *l, int64_t producer_id);
+/* False if this batch needs memory that spilling cannot free. Counts the refusal. */
+bool plog_admits_producer(struct plog *l, const struct batch_header *header);
+/* Forgets the producers that have been idle since before `before_ms`, in memory and on disk. */
+void plog_expire_producers(struct plog *l, int64_t before_ms);
+
+enum plog_export { PLOG_EXPORT_FOR_REPLICA, PLOG_EXPORT_FOR_BUCKET, PLOG_EXPORT_COUNT };
+
+/* Appends a producers_snapshot() as of the committed `offset`, which includes spilled producers. If there are too many, the longest
+ * idle ones are left out with a warning. Returns ERR_AGAIN while files are being read. */
+enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t offset,
+                               struct buf *out);
+
+/* ---- for storage ---- */
+
+struct log_spill {
+    size_t charged_bytes;
+    size_t count_at_open;    /* producers left in memory by the last spill of startup */
+    uint64_t write_after_us; /* the last spill failed, or found nothing to write */
+    int32_t files_on_disk;   /* listed or not */
+    bool has_failed;         /* the last spill */
+    struct spill_work *work; /* NULL if the log has nothing to do */
+};
+
+struct store_spill {
+    struct list works;
+    uint64_t check_us;       /* when to look for logs that should spill */
+    int running[2];          /* jobs that read, and jobs that write */
+    bool has_news;           /* a job may be ready to start */
+    bool is_behind;          /* the memory is full, and spills are running */
+    bool has_large_log;      /* a log may have more than PRODUCERS_PER_LOG_MAX */
+    uint64_t quiet_until_us; /* for warnings */
+};
+
+/* Call after the log's producer state has changed. */
+void spill_count(struct plog *l);
+/* True if the log's appends must wait for spills. */
+bool spill_holds_back(const struct plog *l);
+/* Blocks. Call after each batch that startup scans, and with `is_last` at the end. Returns ERR_NOSPACE if neither memory nor the disk has
+ * room. */
+enum err spill_at_open(struct plog *l, bool is_last);
+/* The log is being freed, or its store is. */
+void spill_detach(struct plog *l);
+void spill_run(struct store *s);
+uint64_t spill_deadline_us(const struct store *s);

@@ -1,0 +1,63 @@
+/* storage/producers/producers_internal.h: the state that producers.c and spill.c share. */
+#pragma once
+
+#include "base/hash_map.h"
+#include "base/list.h"
+#include "storage/producers/refused.h"
+#include "storage/producers/spill.h"
+
+enum { SPILL_FILES_MAX = 8192 };
+
+struct kept_batch {
+    int64_t last_offset, timestamp;
+    int32_t last_sequence, offset_delta;
+};
+
+struct producer_entry {
+    struct map_link by_id;
+    struct list_link by_age;
+    int64_t id;
+    int64_t append_time_ms;
+    int32_t coordinator_epoch; /* of its markers; -1: none */
+    int64_t last_end;          /* offset of the newest one; -1 */
+    int64_t last_timestamp;    /* of the newest batch or marker */
+    int64_t spilled_end;       /* its batches below this offset are in spill files */
+    struct kept_batch batches[PRODUCER_BATCHES_KEPT]; /* oldest first */
+    int16_t epochs[PRODUCER_BATCHES_KEPT];            /* of the batches; never falls */
+    uint8_t count;                                    /* 1..PRODUCER_BATCHES_KEPT */
+    bool whole;
+    bool is_partial;  /* the spill files may have batches that are missing here */
+    bool is_spilling; /* it has not changed since the last spill selected it */
+};
+
+struct producers {
+    struct map by_id;
+    struct list by_age; /* idle longest first */
+    struct transactions *transactions;
+    struct refused refused;
+    uint64_t seed;
+
+    struct spill_files files;
+    bool can_append;          /* to the last file */
+    ARRAY_OF(int64_t) absent; /* ids without an entry that a load did not find; oldest first */
+    size_t pinned_count;
+    uint64_t generation;
+};
+
+/* producers.c */
+
+/* Returns NULL if the producer is not in memory. */
+struct producer_entry *producer_find(const struct producers *p, int64_t id);
+/* Adds an entry without batches, as the most recently used. Returns NULL if out of memory. */
+struct producer_entry *producer_remember(struct producers *p, int64_t id);
+void producer_forget(struct producers *p, struct producer_entry *one);
+void producer_keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch);
+/* Rebuilds the hash table if most of its buckets are unused. */
+void producers_shrink(struct producers *p);
+
+/* spill.c */
+
+/* Sets is_partial of a new entry. */
+void spill_note_new(struct producers *p, struct producer_entry *one);
+void spill_truncate(struct producers *p, int64_t end);
+void spill_expire(struct producers *p, int64_t before_ms);

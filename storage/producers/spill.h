@@ -1,0 +1,45 @@
+/* storage/producers/spill.h: moves a log's idle producers out of memory, and back. No I/O: storage/plog_producers.c does that.
+ *
+ * WHY      A producer cannot be forgotten early. Its retry would be stored twice, and no error code prevents that: after
+ *          UNKNOWN_PRODUCER_ID or OUT_OF_ORDER_SEQUENCE_NUMBER the Java client sends the batch again under a new epoch, and librdkafka
+ *          may fail for good.
+ * STATE    A producer's state is the union of its batches in memory and in the spill files. So a follower records a batch without
+ *          reading a file, and replicas may spill different producers. Only a leader's decisions need a producer to be *loaded*.
+ * PINNED   A producer with an open transaction stays in memory. So do the marks of redrives, which DescribeProducers must list.
+ * ORDER    A log runs one spill or load at a time. Its result must be dropped if producers_generation() has changed meanwhile.
+ */
+#pragma once
+
+#include "storage/producers/producers.h"
+#include "storage/producers/spill_file.h"
+
+enum { PRODUCERS_LOAD_MAX = 64 };
+
+/* Changes when the state is truncated or cleared. */
+uint64_t producers_generation(const struct producers *p);
+int32_t producers_file_count(const struct producers *p);
+/* Copies the list of files. The caller frees out->at. May return ERR_NOMEM. */
+enum err producers_files(const struct producers *p, struct spill_files *out);
+/* The part of producers_bytes() that cannot be spilled, as of the last producers_spill_begin(). */
+size_t producers_pinned_bytes(const struct producers *p);
+
+struct producers_spill {
+    struct spill_file file;
+    ARRAY_OF(struct spilled_batch) batches; /* the caller frees `at`, also after an error */
+};
+
+/* Selects up to `percent` of the unpinned producers, longest idle first, and the file to append them to. `random` names a new file.
+ * Returns ERR_NOT_FOUND if that selects no producer, ERR_LIMIT if the log has too many files, or ERR_NOMEM. */
+enum err producers_spill_begin(struct producers *p, int percent, uint64_t random,
+                               struct producers_spill *out);
+/* Call after spill_file_append() has succeeded. Frees the selected producers that stayed idle, and returns their number. */
+size_t producers_spill_end(struct producers *p, const struct producers_spill *spill);
+
+/* True if the files can add nothing to what memory knows about this producer. */
+bool producers_is_loaded(const struct producers *p, int64_t producer_id);
+/* Merges a record of the files into memory. May return ERR_NOMEM. */
+enum err producers_merge(struct producers *p, const struct spilled_batch *b);
+/* Declares that the producer's newest records were merged, or that it has none. May return ERR_NOMEM. */
+enum err producers_set_loaded(struct producers *p, int64_t producer_id);
+/* Empties the list of files. */
+void producers_forget_files(struct producers *p);
