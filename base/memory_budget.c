@@ -32,7 +32,8 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     /* The delivery state of share groups and queues. */
     [MEMORY_QUEUES] = {"queues", 15, "queues deliver fewer records at a time"},
     /* The ids by which queues and topics recognize a repeated message. */
-    [MEMORY_DEDUPLICATION] = {"deduplication", 10, "messages with new ids are refused"},
+    [MEMORY_DEDUPLICATION] = {"deduplication", 10,
+                              "ids are looked up on disk, and fast senders are throttled"},
     /* Fetch sessions and share sessions. */
     [MEMORY_SESSIONS] = {"sessions", 10, "new sessions are refused"},
     /* Client connections, without their requests. */

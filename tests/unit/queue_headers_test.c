@@ -184,14 +184,19 @@ static bool repeats(const struct band_ids *ids, int n, int64_t timestamp_ms)
 {
     struct band_id id = id_of(n, timestamp_ms);
 
-    return band_ids_repeat(ids, &id, 100);
+    const struct band_id *earlier = band_ids_find(ids, &id);
+
+    return earlier != NULL && band_id_is_near(earlier->timestamp_ms, timestamp_ms, 100);
 }
 
 static void remember(struct band_ids *ids, int n, int64_t timestamp_ms)
 {
     struct band_id id = id_of(n, timestamp_ms);
 
-    band_ids_add(ids, &id, &(struct band_id_rules){100, 1000, NOW + 1000, false});
+    const struct band_id_rules rules = {100, 1000, NOW + 1000, false};
+
+    CHECK_OK(band_ids_reserve(ids, 1, &rules));
+    band_ids_add(ids, &id, &rules);
 }
 
 TEST(a_weir_id_repeats_within_the_window_and_the_oldest_is_forgotten_first)

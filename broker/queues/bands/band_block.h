@@ -50,6 +50,33 @@ struct band_detail {
     struct buf ids;  /* struct band_id, by offset */
 };
 
+struct band_place {
+    int64_t file; /* the offset in the file's name */
+    uint32_t position, bytes;
+};
+
+struct band_block {
+    struct band_summary summary;
+    struct band_place place;    /* all zero until the block is written */
+    struct band_detail *detail; /* NULL if the detail is only on disk */
+};
+
+static inline uint32_t band_id_count(const struct band_detail *d)
+{
+    return (uint32_t)(d->ids.len / sizeof(struct band_id));
+}
+
+static inline const struct band_id *band_id_at(const struct band_detail *d, uint32_t i)
+{
+    return (const struct band_id *)(const void *)d->ids.at + i;
+}
+
+/* The memory of a detail, without its ids. */
+static inline size_t band_detail_bytes(const struct band_detail *d)
+{
+    return sizeof(*d) + d->capacity * (sizeof(*d->entries) + sizeof(*d->order));
+}
+
 static inline int band_at(const struct band_detail *d, int64_t offset)
 {
     return (int)(d->entries[offset - d->first] & 0xff);

@@ -110,6 +110,41 @@ enum err band_files_read(struct env *env, const char *dir, struct band_place pla
     return e;
 }
 
+static enum err read_ids(struct env *env, const char *dir, const struct band_id_block *wanted,
+                         struct band_detail **out)
+{
+    struct band_block b = {0};
+
+    TRY(band_files_read(env, dir, wanted->place, &b));
+    if (b.summary.end != wanted->end || band_id_count(b.detail) != wanted->count) {
+        band_detail_free(b.detail);
+        return fail(ERR_CORRUPT, "a file of the queue index was replaced");
+    }
+    *out = b.detail;
+    return OK;
+}
+
+enum err band_files_look_up(struct env *env, const char *dir, struct band_lookup *l)
+{
+    uint32_t age = 1;
+
+    for (int32_t i = l->block_count - 1; i >= 0; i--) {
+        struct band_detail *d = NULL;
+
+        TRY(read_ids(env, dir, &l->blocks[i], &d));
+        for (uint32_t k = band_id_count(d); k > 0; k--, age++) {
+            struct band_id *wanted = band_ids_find(&l->wanted, band_id_at(d, k - 1));
+
+            if (wanted != NULL && l->ages[wanted - l->wanted.ring] == 0) {
+                l->ages[wanted - l->wanted.ring] = age;
+                *wanted = *band_id_at(d, k - 1);
+            }
+        }
+        band_detail_free(d);
+    }
+    return OK;
+}
+
 /* ---- loading ---- */
 
 static bool fits(const struct band_files *files, const struct band_summary *s)
@@ -123,19 +158,13 @@ static bool fits(const struct band_files *files, const struct band_summary *s)
 
 static enum err keep_block(struct band_files *files, const struct band_block *b)
 {
-    const struct band_id *ids = (const struct band_id *)(const void *)b->detail->ids.at;
     const struct band_block kept = {b->summary, b->place, NULL};
 
-    TRY(band_ids_reserve(&files->ids, (uint32_t)(b->detail->ids.len / sizeof(*ids)),
-                         &files->rules));
     if (!fits(files, &b->summary)) {
         return ERR_CORRUPT;
     }
     TRY(buf_add(&files->blocks, (struct bytes){(const uint8_t *)&kept, sizeof(kept)}));
-    for (size_t i = 0; files->rules.window_ms > 0 && i < b->detail->ids.len / sizeof(*ids); i++) {
-        band_ids_add(&files->ids, &ids[i], &files->rules);
-    }
-    return OK;
+    return band_saved_ids_add(&files->saved_ids, b, &files->rules);
 }
 
 /* Loads the blocks of one file. On return, *place is the position of the first block that was not kept. */
@@ -181,6 +210,35 @@ static enum err load_file(struct env *env, const char *dir, int64_t name, struct
     return e == OK && place.position == 0 ? remove_file(env, dir, name) : e;
 }
 
+/* Loads the ids from the first unexpired block on, if they fit. The other blocks are spilled. */
+static enum err load_ids(struct env *env, const char *dir, struct band_files *files)
+{
+    struct band_saved_ids *s = &files->saved_ids;
+    int64_t count = s->count;
+    int32_t first = 0;
+
+    while (first < s->blocks.len &&
+           files->rules.now_ms - s->blocks.at[first].newest_ms >= files->rules.window_ms) {
+        count -= s->blocks.at[first++].count;
+    }
+    if (!memory_try_charge(&files->account, (size_t)count * BAND_ID_MEMORY_BYTES) ||
+        band_ids_reserve(&files->ids, (uint32_t)count, &files->rules) != OK) {
+        files->account.evictions = (uint64_t)count;
+        first = s->blocks.len;
+    }
+    band_saved_ids_spill(s, first);
+    for (int32_t i = first; i < s->blocks.len; i++) {
+        struct band_detail *d = NULL;
+
+        TRY(read_ids(env, dir, &s->blocks.at[i], &d));
+        for (uint32_t k = 0; k < band_id_count(d); k++) {
+            band_ids_add(&files->ids, band_id_at(d, k), &files->rules);
+        }
+        band_detail_free(d);
+    }
+    return OK;
+}
+
 enum err band_files_load(struct env *env, const char *dir, struct band_files *files)
 {
     struct buf names;
@@ -192,5 +250,5 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
         e = damaged ? remove_file(env, dir, file) : load_file(env, dir, file, files, &damaged);
     }
     buf_deinit(&names);
-    return e;
+    return e == OK ? load_ids(env, dir, files) : e;
 }

@@ -6,25 +6,17 @@
 #pragma once
 
 #include "base/env.h"
-#include "broker/queues/bands/band_ids.h"
-
-struct band_place {
-    int64_t file; /* the offset in the file's name */
-    uint32_t position, bytes;
-};
-
-struct band_block {
-    struct band_summary summary;
-    struct band_place place;    /* all zero until the block is written */
-    struct band_detail *detail; /* NULL if the detail is only on disk */
-};
+#include "base/memory_budget.h"
+#include "broker/queues/bands/band_saved_ids.h"
 
 /* The index of the records from `log_start` to `log_end`, as loaded from the files. */
 struct band_files {
     int64_t log_start, log_end;
     struct band_id_rules rules;
     struct buf blocks; /* struct band_block, without gaps from `log_start` on */
-    struct band_ids ids;
+    struct band_saved_ids saved_ids;
+    struct band_ids ids; /* the unexpired ones, if `account` has room for them */
+    struct memory_account account;
 };
 
 /* Loads files->blocks and files->ids. Loading stops at the first block that is damaged, missing or past the end of the log, and the
@@ -38,5 +30,7 @@ enum err band_files_write(struct env *env, const char *dir, struct band_place pl
  * or ERR_IO. */
 enum err band_files_read(struct env *env, const char *dir, struct band_place place,
                          struct band_block *out);
+/* Searches the planned blocks for the wanted ids. Fails as band_files_read() does. */
+enum err band_files_look_up(struct env *env, const char *dir, struct band_lookup *l);
 /* Removes each index file whose name is an offset below `offset`. */
 enum err band_files_remove(struct env *env, const char *dir, int64_t offset);

@@ -1,7 +1,4 @@
-/* broker/queues/bands/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
- *
- * If memory runs out, ids are forgotten early, unless room was reserved. That may let a duplicate through, but never loses a record.
- */
+/* broker/queues/bands/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it. */
 #include "broker/queues/bands/band_ids.h"
 
 #include "base/mem.h"
@@ -38,15 +35,11 @@ static uint32_t *find(const struct band_ids *ids, const struct band_id *id)
     return link;
 }
 
-bool band_ids_repeat(const struct band_ids *ids, const struct band_id *id, int64_t window_ms)
+struct band_id *band_ids_find(const struct band_ids *ids, const struct band_id *id)
 {
     uint32_t at = ids->count == 0 ? 0 : *find(ids, id);
 
-    if (at == 0) {
-        return false;
-    }
-    int64_t distance = id->timestamp_ms - ids->ring[at - 1].timestamp_ms;
-    return distance < window_ms && -distance < window_ms;
+    return at == 0 ? NULL : &ids->ring[at - 1];
 }
 
 /* An older id with the same value is removed from the hash table, but stays in the ring until it is evicted. */
@@ -56,6 +49,7 @@ static void push(struct band_ids *ids, const struct band_id *id)
     uint32_t at = (ids->first + ids->count++) % ids->capacity, *link = find(ids, id);
 
     ids->ring[at] = *id;
+    ids->newest_ms = MAX(ids->newest_ms, id->timestamp_ms);
     ids->older[at] = *link == 0 ? 0 : ids->older[*link - 1];
     *link = at + 1;
 }
@@ -71,35 +65,35 @@ static void forget_oldest(struct band_ids *ids)
     ids->count--;
 }
 
-/* Returns false if out of memory. */
-static bool grow(struct band_ids *ids, uint32_t capacity)
+/* Moves the newest `count` ids to a new table. Returns false if out of memory. */
+static bool resize(struct band_ids *ids, uint32_t count, uint32_t capacity)
 {
-    struct band_ids larger = {.capacity = capacity,
-                              .ring = mem_alloc(capacity * sizeof(struct band_id)),
-                              .older = mem_alloc(capacity * sizeof(uint32_t)),
-                              .buckets = mem_zalloc(capacity, sizeof(uint32_t))};
+    struct band_ids moved = {.capacity = capacity,
+                             .ring = mem_alloc(capacity * sizeof(struct band_id)),
+                             .older = mem_alloc(capacity * sizeof(uint32_t)),
+                             .buckets = mem_zalloc(capacity, sizeof(uint32_t))};
 
-    if (larger.ring == NULL || larger.older == NULL || larger.buckets == NULL) {
-        band_ids_deinit(&larger);
+    if (moved.ring == NULL || moved.older == NULL || moved.buckets == NULL) {
+        band_ids_deinit(&moved);
         return false;
     }
-    for (uint32_t i = 0; i < ids->count; i++) {
-        push(&larger, &ids->ring[(ids->first + i) % ids->capacity]);
+    for (uint32_t i = ids->count - count; i < ids->count; i++) {
+        push(&moved, &ids->ring[(ids->first + i) % ids->capacity]);
     }
     band_ids_deinit(ids);
-    *ids = larger;
+    *ids = moved;
     return true;
 }
 
 /* A producer is held back only after its batch is indexed, and may set its own timestamps. So even keeps_window needs a hard limit. */
-static uint32_t capacity_max(const struct band_id_rules *rules)
+uint32_t band_ids_max(const struct band_id_rules *rules)
 {
     return (uint32_t)rules->count_max + (rules->keeps_window ? OVERSHOOT_MAX : 0);
 }
 
 static bool is_in_window(const struct band_id *id, int64_t now_ms, int64_t window_ms)
 {
-    return now_ms - id->timestamp_ms < window_ms && id->timestamp_ms - now_ms < window_ms;
+    return band_id_is_near(id->timestamp_ms, now_ms, window_ms);
 }
 
 static uint32_t next_capacity(const struct band_ids *ids)
@@ -109,10 +103,11 @@ static uint32_t next_capacity(const struct band_ids *ids)
 
 enum err band_ids_reserve(struct band_ids *ids, uint32_t more, const struct band_id_rules *rules)
 {
-    uint32_t needed = MIN(ids->count + more, capacity_max(rules));
+    uint32_t needed = MIN(ids->count + more, band_ids_max(rules));
 
-    return !rules->keeps_window || needed <= ids->capacity ||
-                   grow(ids, MIN(MAX(next_capacity(ids), needed), capacity_max(rules)))
+    return needed <= ids->capacity ||
+                   resize(ids, ids->count,
+                          MIN(MAX(next_capacity(ids), needed), band_ids_max(rules)))
                ? OK
                : fail(ERR_NOMEM, "out of memory for the de-duplication ids of a queue");
 }
@@ -131,9 +126,8 @@ static bool must_forget(const struct band_ids *ids, const struct band_id_rules *
 {
     const struct band_id *oldest = &ids->ring[ids->first];
 
-    /* Keep ids for twice the window, because timestamps arrive somewhat out of order. */
-    return ids->count >= capacity_max(rules) ||
-           (now_ms - oldest->timestamp_ms) / 2 > rules->window_ms ||
+    return ids->count >= band_ids_max(rules) ||
+           band_id_is_obsolete(oldest->timestamp_ms, now_ms, rules->window_ms) ||
            (ids->count >= (uint32_t)rules->count_max &&
             !is_in_window(oldest, now_ms, rules->window_ms));
 }
@@ -146,13 +140,16 @@ void band_ids_add(struct band_ids *ids, const struct band_id *id, const struct b
     while (ids->count > 0 && must_forget(ids, rules, now_ms)) {
         forget_oldest(ids);
     }
-    if (ids->count == ids->capacity && !grow(ids, MIN(next_capacity(ids), capacity_max(rules)))) {
-        if (ids->count == 0) {
-            return;
-        }
-        forget_oldest(ids);
-    }
     push(ids, id);
+}
+
+bool band_ids_keep_newest(struct band_ids *ids, uint32_t count)
+{
+    count = MIN(count, ids->count);
+    if (count == 0) {
+        band_ids_deinit(ids);
+    }
+    return count == ids->capacity || resize(ids, count, count);
 }
 
 void band_ids_deinit(struct band_ids *ids)

@@ -2,6 +2,7 @@
  *
  * WORK     In the background, the core indexes READ_BYTES of the log per event loop iteration.
  * MEMORY   Each block takes about 100 bytes. Details stay in memory for the open block, and for up to UNSAVED_MAX unwritten blocks.
+ *          band_memory.c frees more when memory is short.
  * FAILURE  A failed step is retried after RETRY_US. Meanwhile readers get what is already indexed.
  */
 #include "broker/queues/bands/band_index.h"
@@ -72,13 +73,24 @@ static void read_drop(struct band_index *x)
     }
 }
 
+static void lookup_drop(struct band_index *x)
+{
+    band_task_detach(&x->lookup_task);
+    band_lookup_deinit(&x->table.lookup);
+    x->lookup_bytes = 0;
+}
+
 void band_index_unload(struct band_index *x)
 {
+    lookup_drop(x);
     band_task_detach(&x->read_task);
     read_drop(x);
     band_table_deinit(&x->table);
     x->state = BAND_INDEX_UNLOADED;
-    x->cached_count = 0;
+    band_store_uncache(x);
+    x->memory.live_spilled = 0;
+    x->memory.waits = false;
+    (void)band_memory_count(x);
 }
 
 /* ---- reading the log ---- */
@@ -115,12 +127,47 @@ static enum err add_batches(struct band_index *x, struct bytes rest)
     return OK;
 }
 
-static void take_read(struct band_index *x)
+/* Starts a lookup of the ids in the rest of the read. */
+static enum err look_up(struct band_index *x)
 {
-    enum err e = x->read.err;
+    struct band_table *t = &x->table;
+    struct batch b;
 
+    t->step_end = t->end + BAND_STEP_RECORDS;
+    for (int i = 0; i < x->read.range_count; i++) {
+        for (struct bytes rest = x->read.ranges[i].at; batch_next(&rest, &b) == OK;) {
+            TRY(band_table_collect(t, &b, x->partition->core->compression));
+        }
+    }
+    TRY(band_lookup_plan(&t->lookup, &t->saved_ids, x->partition->settings.queue.dedup_ms));
+    band_store_look_up(x);
+    return x->lookup_task == NULL ? fail(ERR_NOMEM, "out of memory for a lookup of ids") : OK;
+}
+
+/* Returns ERR_AGAIN if the rest must be read again: in the next step, or after a lookup. */
+static enum err add_read(struct band_index *x)
+{
+    const bool had_lookup = x->lookup_bytes > 0;
+    enum err e = OK;
+
+    x->table.step_end = x->table.end + BAND_STEP_RECORDS;
     for (int i = 0; e == OK && i < x->read.range_count; i++) {
         e = add_batches(x, x->read.ranges[i].at);
+    }
+    lookup_drop(x);
+    /* Two lookups never follow each other directly, because ids can be spilled only between them. */
+    if (e == ERR_AGAIN && x->table.end < x->table.step_end && !had_lookup) {
+        TRY(look_up(x));
+    }
+    return e;
+}
+
+static void take_read(struct band_index *x)
+{
+    enum err e = x->read.err == OK ? add_read(x) : x->read.err;
+
+    if (x->lookup_task == NULL) {
+        lookup_drop(x);
     }
     if (e == OK && x->read.next_offset <= x->read.offset) {
         e = fail(ERR_CORRUPT, "no batch at offset %" PRId64, x->read.offset);
@@ -129,12 +176,17 @@ static void take_read(struct band_index *x)
     if (e == OK) {
         band_table_skip_to(&x->table, x->read.next_offset);
         x->is_stuck = false;
+    } else if (e == ERR_AGAIN && x->read.err == OK) {
+        x->is_stuck = false;
     } else if (x->read.offset >= plog_start(x->partition->log)) {
         band_index_fail(x, "scan", e);
         x->is_stuck = true;
     }
     read_drop(x);
     x->needs_wake = true;
+    if (x->table.lacks_id) {
+        band_index_unload(x);
+    }
 }
 
 static void read_done(struct plog_read *r)
@@ -156,6 +208,16 @@ static bool scan(struct band_index *x)
         return false;
     }
     x->is_stuck = x->is_stuck && x->table.end < end;
+    if (x->lookup_task != NULL || x->read_state == READ_WAITS) {
+        return false;
+    }
+    if (x->table.end >= end) {
+        lookup_drop(x);
+    }
+    if (!band_memory_may_index(x, end - x->table.end)) {
+        read_drop(x);
+        return false;
+    }
     if (x->read_state == READ_NONE && x->table.end < end) {
         if (band_store_unsaved(x) >= UNSAVED_MAX) {
             x->is_stuck = x->is_stuck || timer_pending(&x->retry); /* the write has failed */
@@ -194,8 +256,10 @@ static void follow_log_start(struct band_index *x)
     if (band_table_count(&x->table) == 0) {
         x->table.from = x->table.sealed_end = MIN(start, x->table.end);
     }
-    if (x->partition->settings.queue.dedup_ms == 0) {
-        band_ids_deinit(&x->table.ids);
+    if (x->partition->settings.queue.dedup_ms == 0 &&
+        x->table.ids.capacity + x->table.saved_ids.count > 0) {
+        lookup_drop(x);
+        band_table_forget_ids(&x->table);
     }
 }
 
@@ -233,6 +297,7 @@ static uint64_t work(struct core *c, struct core_chore *chore)
     }
     if (x->state == BAND_INDEX_LOADED) {
         more = scan(x);
+        band_memory_work(x);
     }
     if (x->file_task == NULL && !timer_pending(&x->retry)) {
         band_store_work(x);
@@ -258,7 +323,8 @@ static void index_free(struct band_index *x)
     core_chore_cancel(&x->chore);
     timer_wheel_cancel(&c->timers, &x->retry);
     timer_wheel_cancel(&c->timers, &x->idle);
-    mem_free(x);
+    timer_wheel_cancel(&c->timers, &x->memory.timer);
+    mem_counted_free(x);
 }
 
 static void log_moved(struct partition_observer *o, enum err e)
@@ -332,12 +398,18 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
 {
     const struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
 
-    if (x->table.ids.count < (uint32_t)x->partition->settings.queue.dedup_max) {
+    if (!band_memory_admits(x)) {
+        *message =
+            "The broker's memory for de-duplication ids is full. Retry later, or send more slowly.";
+        return KAFKA_NOT_ENOUGH_REPLICAS;
+    }
+    if (x->table.ids.count + x->memory.live_spilled < x->partition->settings.queue.dedup_max) {
         return KAFKA_NONE;
     }
     const struct band_id_rules rules = band_index_id_rules(x->partition);
 
-    if (!rules.keeps_window || !band_ids_are_full(&x->table.ids, &rules)) {
+    if (!rules.keeps_window ||
+        (x->memory.live_spilled == 0 && !band_ids_are_full(&x->table.ids, &rules))) {
         return KAFKA_NONE;
     }
     *message =
@@ -358,7 +430,8 @@ static struct band_index *index_get(struct partition *p)
 {
     struct band_index *x = index_of(p);
 
-    if (x == NULL && (x = mem_zalloc(1, sizeof(*x))) != NULL) {
+    if (x == NULL &&
+        (x = mem_counted_alloc(&p->core->memory[MEMORY_QUEUES].bytes, sizeof(*x))) != NULL) {
         x->partition = p;
         x->chore.run = work;
         x->retry.fire = retry_fired;

@@ -1,17 +1,18 @@
 /* broker/queues/bands/band_store.c: moves the blocks of a band index between memory and disk.
  *
- * WORK     File I/O runs on helper threads. At most one task loads, writes or removes files, and at most one other task reads a block.
+ * WORK     File I/O runs on helper threads. At most one task loads, writes or removes files, one reads a block, and one looks up ids.
  * MEMORY   The details of the BAND_CACHED_MAX most recently used blocks are cached. That cache is emptied after IDLE_US without use.
  * FAILURE  A damaged block triggers a reload, which drops that block and all later ones.
  */
 #include "broker/queues/bands/band_store.h"
 
 #include "base/mem.h"
+#include "broker/core/core.h"
 #include "storage/plog_task.h"
 
 enum { BLOCKS_BYTES_MAX = 1 << 30, FILE_BYTES = 1 << 20, IDLE_US = 10 * US_PER_S };
 
-enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ };
+enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ, TASK_LOOK_UP };
 
 struct band_task {
     struct plog_task task;
@@ -19,6 +20,7 @@ struct band_task {
     struct band_index *index; /* NULL if the index was freed or no longer needs the result */
     struct band_files files;  /* used by a LOAD task */
     struct band_block block;  /* the result of a READ task */
+    struct band_lookup lookup;
     struct band_place place;
     int64_t
         offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
@@ -47,6 +49,24 @@ static void uncache_last(struct band_index *x)
     }
 }
 
+void band_store_uncache(struct band_index *x)
+{
+    while (x->cached_count > 0) {
+        uncache_last(x);
+    }
+    x->cached_bytes = 0;
+}
+
+static void count_cache(struct band_index *x)
+{
+    x->cached_bytes = 0;
+    for (int i = 0; i < x->cached_count; i++) {
+        const struct band_block *b = block_at(x, x->cached[i]);
+
+        x->cached_bytes += b == NULL ? 0 : band_detail_bytes(b->detail);
+    }
+}
+
 static void idle_fired(struct timer *t)
 {
     struct band_index *x = CONTAINER_OF(t, struct band_index, idle);
@@ -56,9 +76,8 @@ static void idle_fired(struct timer *t)
         core_timer(x->partition->core, t, IDLE_US);
         return;
     }
-    while (x->cached_count > 0) {
-        uncache_last(x);
-    }
+    band_store_uncache(x);
+    (void)band_memory_count(x);
 }
 
 /* Marks a block as most recently used. It must be in a file and have its detail in memory. */
@@ -74,6 +93,8 @@ static void cache_touch(struct band_index *x, int64_t first)
             uncache_last(x);
         }
         at = x->cached_count++;
+        x->cached[at] = first;
+        count_cache(x);
     }
     memmove(&x->cached[1], &x->cached[0], (size_t)at * sizeof(x->cached[0]));
     x->cached[0] = first;
@@ -100,6 +121,8 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
     case TASK_CLEAR:
         TRY(band_files_remove(env, dir, INT64_MAX));
         return env_sync_dir(env, dir);
+    case TASK_LOOK_UP:
+        return band_files_look_up(env, dir, &t->lookup);
     case TASK_READ:
         break;
     }
@@ -110,6 +133,9 @@ static void task_free(struct band_task *t)
 {
     buf_deinit(&t->files.blocks);
     band_ids_deinit(&t->files.ids);
+    band_saved_ids_deinit(&t->files.saved_ids);
+    memory_account_close(&t->files.account);
+    band_lookup_deinit(&t->lookup);
     band_detail_free(t->block.detail);
     buf_deinit(&t->bytes);
     mem_free(t);
@@ -124,6 +150,9 @@ static void loaded(struct band_index *x, struct band_task *t)
     x->state = BAND_INDEX_LOADED;
     x->needs_wake = true;
     x->generation++;
+    x->partition->core->memory[MEMORY_DEDUPLICATION].evictions += t->files.account.evictions;
+    x->memory.is_check_due = true;
+    (void)band_memory_count(x);
 }
 
 static void written(struct band_index *x, const struct band_task *t)
@@ -135,7 +164,14 @@ static void written(struct band_index *x, const struct band_task *t)
     if (b == NULL) {
         return;
     }
+    const struct band_id_rules rules = band_index_id_rules(x->partition);
+
     b->place = t->place;
+    if (band_saved_ids_add(&x->table.saved_ids, b, &rules) != OK) {
+        band_index_fail(x, "write", ERR_NOMEM);
+        band_index_unload(x);
+        return;
+    }
     x->saved++;
     buf_deinit(&b->detail->ids);
     if (list_empty(&x->listeners)) {
@@ -168,6 +204,19 @@ static void block_read(struct band_index *x, struct band_task *t, enum err e)
         cache_touch(x, t->offset);
     }
     x->needs_wake = true;
+}
+
+static void looked_up(struct band_index *x, struct band_task *t, enum err e)
+{
+    ASSERT(x->state == BAND_INDEX_LOADED);
+    x->lookup_task = NULL;
+    if (e == OK) {
+        x->table.lookup = t->lookup;
+        t->lookup = (struct band_lookup){0};
+        return;
+    }
+    band_index_fail(x, "lookup", e);
+    band_index_unload(x);
 }
 
 static void file_task_done(struct band_index *x, struct band_task *t, enum err e)
@@ -204,6 +253,8 @@ static void task_done(struct plog_task *pt, enum err e)
             ASSERT(x->state == BAND_INDEX_LOADED);
             x->read_task = NULL;
             block_read(x, t, e);
+        } else if (t->kind == TASK_LOOK_UP) {
+            looked_up(x, t, e);
         } else {
             x->file_task = NULL;
             file_task_done(x, t, e);
@@ -223,7 +274,9 @@ static struct band_task *task_start(struct band_index *x, struct band_task like)
         t->task = (struct plog_task){task_work, task_done};
         t->index = x;
     }
-    if (t == NULL || plog_task_start(x->partition->log, &t->task) != OK) {
+    if (t == NULL || (like.kind == TASK_WRITE ? plog_task_start_writing : plog_task_start)(
+                         x->partition->log, &t->task) != OK) {
+        band_lookup_deinit(&like.lookup);
         buf_deinit(&like.bytes);
         mem_free(t);
         band_index_wake_later(x);
@@ -241,7 +294,19 @@ static void load(struct band_index *x)
                                     .rules = band_index_id_rules(x->partition)}};
 
     buf_init(&t.files.blocks, BLOCKS_BYTES_MAX);
+    memory_account_open(&t.files.account, x->partition->core->memory[MEMORY_DEDUPLICATION].budget,
+                        MEMORY_DEDUPLICATION);
     x->file_task = task_start(x, t);
+}
+
+void band_store_look_up(struct band_index *x)
+{
+    const size_t bytes = band_lookup_bytes(&x->table.lookup);
+
+    x->lookup_task =
+        task_start(x, (struct band_task){.kind = TASK_LOOK_UP, .lookup = x->table.lookup});
+    x->lookup_bytes = x->lookup_task == NULL ? 0 : bytes;
+    x->table.lookup = (struct band_lookup){0};
 }
 
 static void write_next(struct band_index *x)
@@ -270,6 +335,9 @@ static void maintain_files(struct band_index *x)
     /* If every saved block is below the log start, the next one begins a new file. */
     int64_t needed = x->saved > 0 ? band_table_at(&x->table, 0)->place.file : x->table.from;
 
+    if (x->table.saved_ids.blocks.len > 0) {
+        needed = MIN(needed, x->table.saved_ids.blocks.at[0].place.file);
+    }
     if (needed > x->removed_below) {
         x->removed_below = needed;
         x->next.position = x->saved > 0 ? x->next.position : 0;

@@ -1,4 +1,4 @@
-/* broker/queues/bands/band_store.h: the state of a band index, shared only by band_index.c and band_store.c.
+/* broker/queues/bands/band_store.h: the state of a band index, shared only by band_index.c, band_store.c and band_memory.c.
  *
  * band_index.c reads the log into the table. band_store.c moves the table's blocks between memory and disk. A block's summary is always
  * in memory; its detail, which has an entry for each record, may be only on disk. Everything runs on the partition's core.
@@ -43,13 +43,25 @@ struct band_index {
     size_t saved;           /* number of the table's blocks that are in files */
     struct band_place next; /* where to write the next block; position 0 starts a new file */
     int64_t removed_below;
-    struct band_task *file_task, *read_task;
+    struct band_task *file_task, *read_task, *lookup_task;
+    size_t lookup_bytes; /* not 0 from the start of a lookup until its result is used */
 
     /* The cache of details. */
     int64_t cached[BAND_CACHED_MAX]; /* first offsets of blocks, most recently used first */
     int cached_count;
+    size_t cached_bytes;
     struct timer idle;
     bool is_used; /* since `idle` last fired */
+
+    /* band_memory.c */
+    struct {
+        size_t id_bytes, block_bytes; /* charged */
+        int64_t live_spilled;         /* band_saved_ids_live() at the last check */
+        uint64_t ids_added_us, check_us;
+        struct timer timer; /* fires at check_us */
+        bool is_check_due;
+        bool waits; /* indexing waits for memory */
+    } memory;
 };
 
 static inline bool band_index_is_truncating(const struct band_index *x)
@@ -67,7 +79,20 @@ void band_index_unload(struct band_index *x);
 void band_store_work(struct band_index *x);
 /* The number of sealed blocks that are not in a file yet. */
 size_t band_store_unsaved(const struct band_index *x);
+/* Starts the planned lookup, which returns to x->table.lookup when it is done. */
+void band_store_look_up(struct band_index *x);
+/* Empties the cache of details. */
+void band_store_uncache(struct band_index *x);
 /* Starts to remove all files. The index may be freed at once. */
 void band_store_remove(struct band_index *x);
 /* Lets the task end without reporting its result, and sets *task to NULL. *task may be NULL. */
 void band_task_detach(struct band_task **task);
+
+/* Updates the charges to the core's accounts. Returns true if they have changed. */
+bool band_memory_count(struct band_index *x);
+/* Counts the memory of a loaded index, and frees what has expired or does not fit. */
+void band_memory_work(struct band_index *x);
+/* False if an index that is so many records behind must wait for memory. Its chore is woken later. */
+bool band_memory_may_index(struct band_index *x, int64_t records);
+/* False if producers must wait for an index that lacks memory. Counts the refusal. */
+bool band_memory_admits(const struct band_index *x);

@@ -17,20 +17,31 @@ enum {
 
 void band_table_init(struct band_table *t, struct band_files *files)
 {
-    *t = (struct band_table){.blocks = files->blocks, .ids = files->ids};
+    *t = (struct band_table){.blocks = files->blocks,
+                             .step_end = INT64_MAX,
+                             .ids = files->ids,
+                             .saved_ids = files->saved_ids};
     size_t count = band_table_count(t);
 
     t->from = count == 0 ? files->log_start : band_table_at(t, 0)->summary.after;
     t->end = t->sealed_end = count == 0 ? t->from : band_table_at(t, count - 1)->summary.end;
     buf_init(&files->blocks, t->blocks.max);
     files->ids = (struct band_ids){0};
+    files->saved_ids = (struct band_saved_ids){0};
+}
+
+void band_table_forget_ids(struct band_table *t)
+{
+    band_ids_deinit(&t->ids);
+    band_saved_ids_deinit(&t->saved_ids);
+    band_lookup_deinit(&t->lookup);
 }
 
 void band_table_deinit(struct band_table *t)
 {
     (void)band_table_drop_below(t, INT64_MAX);
     buf_deinit(&t->blocks);
-    band_ids_deinit(&t->ids);
+    band_table_forget_ids(t);
     *t = (struct band_table){0};
 }
 
@@ -120,63 +131,142 @@ static enum err fill_to(struct band_table *t, int64_t end, int band)
     return OK;
 }
 
-/* Transactional records are exempt from de-duplication, because an aborted record would otherwise suppress its own retry. */
-static enum err add_record(struct band_table *t, const struct batch_header *h,
-                           const struct record *record, const struct band_id_rules *rules)
+/* Returns ERR_AGAIN if the id must be looked up in the files first. */
+static enum err check_repeat(const struct band_table *t, const struct band_id *id,
+                             const struct band_id_rules *rules, bool *is_repeat)
 {
-    int64_t timestamp_ms =
-        (h->attributes & BATCH_LOG_APPEND_TIME) != 0
-            ? h->max_timestamp
-            : (int64_t)((uint64_t)h->base_timestamp + (uint64_t)record->timestamp_delta);
-    struct queue_headers headers;
+    const struct band_id *earlier = band_ids_find(&t->ids, id);
 
-    (void)queue_headers_parse(record, timestamp_ms, &headers);
-    if (headers.id.len == 0 || rules->window_ms == 0 || timestamp_ms < 0 ||
-        batch_is_transactional(h)) {
-        return add_one(t, headers.priority, headers.due_ms);
+    if (earlier == NULL && t->saved_ids.spilled > 0 &&
+        id->timestamp_ms - t->saved_ids.spilled_newest_ms < rules->window_ms) {
+        earlier = band_ids_find(&t->lookup.wanted, id);
+        if (earlier == NULL) {
+            return ERR_AGAIN;
+        }
+        const uint64_t age = t->lookup.ages[earlier - t->lookup.wanted.ring];
+
+        earlier = age > 0 && age + t->ids.count <= band_ids_max(rules) ? earlier : NULL;
     }
-    struct band_id id = band_id_of(headers.id, timestamp_ms);
-    if (band_ids_repeat(&t->ids, &id, rules->window_ms)) {
+    *is_repeat = earlier != NULL &&
+                 band_id_is_near(earlier->timestamp_ms, id->timestamp_ms, rules->window_ms);
+    return OK;
+}
+
+/* What the index needs of a record. */
+struct parsed_record {
+    int64_t offset;
+    struct queue_headers headers;
+    bool has_id;
+    struct band_id id;
+};
+
+struct record_walk {
+    enum err (*visit)(struct band_table *t, const struct parsed_record *r,
+                      const struct band_id_rules *rules);
+    const struct band_id_rules *rules;
+    struct compression *compression;
+};
+
+static enum err add_record(struct band_table *t, const struct parsed_record *r,
+                           const struct band_id_rules *rules)
+{
+    bool is_repeat = false;
+
+    TRY(fill_to(t, r->offset, 0));
+    if (r->offset >= t->step_end) {
+        return ERR_AGAIN;
+    }
+    if (!r->has_id) {
+        return add_one(t, r->headers.priority, r->headers.due_ms);
+    }
+    TRY(check_repeat(t, &r->id, rules, &is_repeat));
+    if (is_repeat) {
         return add_one(t, BAND_NONE, 0);
     }
     TRY(band_ids_reserve(&t->ids, 1, rules));
-    TRY(add_one(t, headers.priority, headers.due_ms));
-    band_ids_add(&t->ids, &id, rules);
-    return buf_add(&last_block(t)->detail->ids, (struct bytes){(const uint8_t *)&id, sizeof(id)});
+    TRY(add_one(t, r->headers.priority, r->headers.due_ms));
+    band_ids_add(&t->ids, &r->id, rules);
+    const enum err e = buf_add(&last_block(t)->detail->ids,
+                               (struct bytes){(const uint8_t *)&r->id, sizeof(r->id)});
+
+    t->has_new_ids = true;
+    t->lacks_id = e != OK;
+    return e;
 }
 
-static enum err add_records(struct band_table *t, const struct batch_header *h,
-                            struct bytes records, const struct band_id_rules *rules)
+static enum err collect_record(struct band_table *t, const struct parsed_record *r,
+                               const struct band_id_rules *rules)
 {
-    struct record_reader reader;
-    struct record record;
-
-    record_reader_init(&reader, records, h->record_count);
-    while (record_next(&reader, &record) == OK) {
-        if (record.offset_delta >= t->end - h->base_offset &&
-            record.offset_delta <= h->last_offset_delta) {
-            TRY(fill_to(t, h->base_offset + record.offset_delta, 0));
-            TRY(add_record(t, h, &record, rules));
-        }
+    if (r->has_id && r->offset < t->step_end) {
+        TRY(band_ids_reserve(&t->lookup.wanted, 1, rules));
+        band_ids_add(&t->lookup.wanted, &r->id, rules);
     }
     return OK;
 }
 
-static enum err add_compressed(struct band_table *t, const struct batch *b,
-                               const struct band_id_rules *rules, struct compression *compression)
+/* Transactional records are exempt from de-duplication, because an aborted record would otherwise suppress its own retry. */
+static enum err walk_records(struct band_table *t, const struct batch_header *h,
+                             struct bytes records, const struct record_walk *w)
 {
+    struct record_reader reader;
+    struct record record;
+    struct parsed_record r = {0};
+
+    record_reader_init(&reader, records, h->record_count);
+    while (record_next(&reader, &record) == OK) {
+        if (record.offset_delta < t->end - h->base_offset ||
+            record.offset_delta > h->last_offset_delta) {
+            continue;
+        }
+        const int64_t timestamp_ms =
+            (h->attributes & BATCH_LOG_APPEND_TIME) != 0
+                ? h->max_timestamp
+                : (int64_t)((uint64_t)h->base_timestamp + (uint64_t)record.timestamp_delta);
+
+        (void)queue_headers_parse(&record, timestamp_ms, &r.headers);
+        r.offset = h->base_offset + record.offset_delta;
+        r.has_id = r.headers.id.len > 0 && w->rules->window_ms > 0 && timestamp_ms >= 0 &&
+                   !batch_is_transactional(h);
+        if (r.has_id) {
+            r.id = band_id_of(r.headers.id, timestamp_ms);
+        }
+        TRY(w->visit(t, &r, w->rules));
+    }
+    return OK;
+}
+
+/* Visits the batch's records from t->end on. */
+static enum err walk(struct band_table *t, const struct batch *b, const struct record_walk *w)
+{
+    const struct batch_header *h = &b->header;
     struct buf plain;
 
+    if (batch_is_control(h) || !codec_known(batch_codec(h))) {
+        return OK;
+    }
+    if (batch_codec(h) == CODEC_NONE) {
+        return walk_records(t, h, batch_records(b->bytes), w);
+    }
     buf_init(&plain, DECOMPRESSED_BYTES_MAX);
-    enum err e = compression_unpack(compression, (enum codec)batch_codec(&b->header),
+    enum err e = compression_unpack(w->compression, (enum codec)batch_codec(h),
                                     batch_records(b->bytes), &plain);
     if (e == OK) {
-        e = add_records(t, &b->header, buf_view(&plain), rules);
+        e = walk_records(t, h, buf_view(&plain), w);
     } else if (e != ERR_NOMEM) {
         e = OK;
     }
     buf_deinit(&plain);
     return e;
+}
+
+enum err band_table_collect(struct band_table *t, const struct batch *b,
+                            struct compression *compression)
+{
+    const struct band_id_rules keep_all = {.window_ms = INT64_MAX, .count_max = INT32_MAX};
+
+    return batch_next_offset(&b->header) <= t->end || b->header.base_offset >= t->step_end
+               ? OK
+               : walk(t, b, &(struct record_walk){collect_record, &keep_all, compression});
 }
 
 enum err band_table_add(struct band_table *t, const struct batch *b,
@@ -191,10 +281,7 @@ enum err band_table_add(struct band_table *t, const struct batch *b,
     if (t->open_bytes >= OPEN_BYTES_MAX) {
         band_table_seal(t);
     }
-    if (!batch_is_control(h) && codec_known(batch_codec(h))) {
-        TRY(batch_codec(h) == CODEC_NONE ? add_records(t, h, batch_records(b->bytes), rules)
-                                         : add_compressed(t, b, rules, compression));
-    }
+    TRY(walk(t, b, &(struct record_walk){add_record, rules, compression}));
     t->open_bytes += b->bytes.len;
     return fill_to(t, batch_next_offset(h), batch_is_control(h) ? BAND_NONE : 0);
 }

@@ -8,13 +8,22 @@
 #include "protocol/compression.h"
 #include "protocol/record_batch.h"
 
+/* The most records that the index adds before it checks its memory again. */
+enum { BAND_STEP_RECORDS = 8 * BAND_BLOCK_RECORDS };
+
 struct band_table {
     struct buf blocks; /* struct band_block, by offset */
     bool last_is_open;
     int64_t from, end;  /* every record between these two offsets is in a block */
     int64_t sealed_end; /* end of the last sealed block, even if it was dropped */
     size_t open_bytes;  /* total size of the batches in the open block */
+    int64_t step_end;   /* no record is added or collected from this offset on */
+
     struct band_ids ids;
+    struct band_saved_ids saved_ids;
+    struct band_lookup lookup; /* of the next records; valid until more blocks are spilled */
+    bool has_new_ids;          /* set when an id is added */
+    bool lacks_id; /* an id could not be added to its block, so the table must be discarded */
 };
 
 /* Takes ownership of the blocks and ids of `files`. */
@@ -35,10 +44,15 @@ static inline struct band_block *band_table_at(const struct band_table *t, size_
 /* The index of the first block that ends after `offset`; band_table_count() if there is none. */
 size_t band_table_find(const struct band_table *t, int64_t offset);
 
-/* Adds the batch's records, starting at offset t->end. After ERR_NOMEM some records are missing, and the caller must add the same
- * batch again. */
+/* Adds the batch's records, starting at offset t->end. After an error some records are missing, and the caller must add the same
+ * batch again. Returns ERR_AGAIN at step_end, or at a record whose id must be looked up first. May return ERR_NOMEM. */
 enum err band_table_add(struct band_table *t, const struct batch *b,
                         const struct band_id_rules *rules, struct compression *compression);
+/* Adds the ids of the batch's records between t->end and t->step_end to t->lookup.wanted. May return ERR_NOMEM. */
+enum err band_table_collect(struct band_table *t, const struct batch *b,
+                            struct compression *compression);
+/* Frees all that the table knows about ids. */
+void band_table_forget_ids(struct band_table *t);
 void band_table_seal(struct band_table *t);
 /* Advances t->end to `offset`, over a gap without records. */
 void band_table_skip_to(struct band_table *t, int64_t offset);
