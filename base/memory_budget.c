@@ -30,7 +30,8 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     /* Committed offsets and their metadata. */
     [MEMORY_OFFSETS] = {"offsets", 15, "commits for new partitions are refused"},
     /* The delivery state of share groups and queues. */
-    [MEMORY_QUEUES] = {"queues", 15, "queues deliver fewer records at a time"},
+    [MEMORY_QUEUES] = {"queues", 15,
+                       "new share groups are refused, and queues deliver fewer records at a time"},
     /* The ids by which queues and topics recognize a repeated message. */
     [MEMORY_DEDUPLICATION] = {"deduplication", 10,
                               "ids are looked up on disk, and fast senders are throttled"},

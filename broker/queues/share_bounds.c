@@ -8,8 +8,10 @@
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
 
-/* A group may use this much even when the core is short of memory. */
+/* A group may use this much even when memory is short. */
 enum { WAITING_MIN = 256, POSTPONED_PAGES_MIN = 64 };
+/* When the memory is full, a group may have this many locked records, and as many that wait. */
+enum { RECORDS_WHEN_FULL = 16 };
 
 bool share_may_work(const struct share_partition *sp)
 {
@@ -28,8 +30,11 @@ static enum share_limit limit_on_new(const struct share_partition *sp)
     if (waiting - (s->may_postpone ? s->delayed : 0) >= sp->settings.waiting_max) {
         return SHARE_LIMIT_WAITING;
     }
-    return waiting + s->records[SHARE_RECORD_HIDDEN] >= WAITING_MIN &&
-                   share_core_is_full(sp->reader.shared)
+    const enum memory_pressure pressure = share_core_pressure(sp->reader.shared);
+
+    return pressure != MEMORY_PRESSURE_NONE &&
+                   waiting + s->records[SHARE_RECORD_HIDDEN] >=
+                       (pressure == MEMORY_PRESSURE_FULL ? RECORDS_WHEN_FULL : WAITING_MIN)
                ? SHARE_LIMIT_MEMORY
                : SHARE_LIMIT_NONE;
 }
@@ -42,9 +47,12 @@ bool share_may_take_new(const struct share_partition *sp)
 int64_t share_free_locks(const struct share_partition *sp)
 {
     const int64_t *records = sp->state.records;
+    const int64_t locks = sp->settings.locks_max - records[SHARE_RECORD_LOCKED] -
+                          (sp->settings.stores_locks ? records[SHARE_RECORD_HIDDEN] : 0);
 
-    return sp->settings.locks_max - records[SHARE_RECORD_LOCKED] -
-           (sp->settings.stores_locks ? records[SHARE_RECORD_HIDDEN] : 0);
+    return share_core_pressure(sp->reader.shared) == MEMORY_PRESSURE_FULL
+               ? MIN(locks, RECORDS_WHEN_FULL - records[SHARE_RECORD_LOCKED])
+               : locks;
 }
 
 int64_t share_free_receipts(const struct share_partition *sp)
@@ -55,7 +63,7 @@ int64_t share_free_receipts(const struct share_partition *sp)
 static bool may_postpone_more(const struct share_partition *sp)
 {
     return sp->state.postponed.page_count < POSTPONED_PAGES_MIN || !share_decision_uses_keys(sp) ||
-           !share_core_is_full(sp->reader.shared);
+           share_core_pressure(sp->reader.shared) == MEMORY_PRESSURE_NONE;
 }
 
 static enum err peek_bands(struct share_partition *sp, struct bands_run *run)
@@ -136,7 +144,9 @@ enum share_limit share_limit_reached(struct share_partition *sp)
     if (has_new && !share_may_take_new(sp)) {
         return limit_on_new(sp);
     }
-    if (has_fresh && !may_postpone_more(sp)) {
+    if ((has_fresh && !may_postpone_more(sp)) ||
+        (share_free_locks(sp) <= 0 &&
+         share_core_pressure(sp->reader.shared) == MEMORY_PRESSURE_FULL)) {
         return SHARE_LIMIT_MEMORY;
     }
     if (share_format_pending(s) >= SHARE_PENDING_MAX) {

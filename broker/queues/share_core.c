@@ -9,7 +9,8 @@
 
 enum {
     IDLE_US = 2 * US_PER_S,
-    MEMORY_BYTES_MIN = 4 << 20,
+    NEW_GROUPS_PERCENT =
+        90, /* above MEMORY_HIGH_PERCENT, so that large groups do not lock out new ones */
     SPARE_BYTES_MAX = 2 << 20,    /* total for all spare buffers */
     UNPACKED_BYTES_MAX = 4 << 20, /* total for all open batches except the newest */
 };
@@ -68,7 +69,7 @@ void share_core_free(struct core *c)
     struct share_core *sc = c->share_core;
 
     if (sc != NULL) {
-        ASSERT(list_empty(&sc->leaders) && sc->memory == 0);
+        ASSERT(list_empty(&sc->leaders));
         timer_wheel_cancel(&c->timers, &sc->idle_timer);
         empty_caches(sc);
         mem_free(sc);
@@ -83,12 +84,25 @@ void share_post(struct core *c, int to, struct message *m)
     }
 }
 
-bool share_core_is_full(const struct share_core *sc)
+enum memory_pressure share_core_pressure(struct share_core *sc)
 {
-    const struct node *n = sc->core->node;
+    const struct memory_account *a = &sc->core->memory[MEMORY_QUEUES];
 
-    return sc->memory > MAX(memory_budget_limit(&n->memory, MEMORY_QUEUES) / (size_t)n->core_count,
-                            (size_t)MEMORY_BYTES_MIN);
+    if (sc->pressure_us != sc->core->now_us || a->bytes > sc->pressure_bytes + a->chunk_bytes) {
+        sc->pressure = memory_pressure(a);
+        sc->pressure_us = sc->core->now_us;
+        sc->pressure_bytes = a->bytes;
+    }
+    return sc->pressure;
+}
+
+bool share_core_admits_group(struct share_core *sc)
+{
+    struct memory_account *a = &sc->core->memory[MEMORY_QUEUES];
+    const bool admits = memory_excess(a, NEW_GROUPS_PERCENT) == 0;
+
+    a->refusals += !admits;
+    return admits;
 }
 
 struct buf share_buffer_take(struct core *c)

@@ -33,7 +33,11 @@ struct share_core {
     bool is_save_posted;
     struct list searches;  /* start offset lookups; broker/queues/share_start.c */
     uint64_t image_number; /* incremented for each new metadata image */
-    size_t memory;         /* bytes used by the state of all groups */
+
+    /* The last result of share_core_pressure(), with the time and the core's usage then. */
+    enum memory_pressure pressure;
+    uint64_t pressure_us;
+    size_t pressure_bytes;
 
     struct list dead_letter_writes; /* broker/queues/dead_letters.c */
 
@@ -57,8 +61,11 @@ void share_core_free(struct core *c);
 /* Like mailbox_send(), but does nothing if the node is shutting down. */
 void share_post(struct core *c, int to, struct message *m);
 
-/* Returns true if the core's memory for share groups is used up. Groups with many unfinished records then get no new records. */
-bool share_core_is_full(const struct share_core *sc);
+/* The pressure on the node's MEMORY_QUEUES. When it is high, groups with many unfinished records get no new ones. When the memory is
+ * full, all groups get only a few at a time. */
+enum memory_pressure share_core_pressure(struct share_core *sc);
+/* False if there is no memory for a group's state in one more partition. Counts the refusal. */
+bool share_core_admits_group(struct share_core *sc);
 
 /* Returns an empty buffer for the records of a reply. Buffers are reused, to avoid mapping fresh pages for each large reply. */
 struct buf share_buffer_take(struct core *c);

@@ -114,7 +114,7 @@ static void leader_free(struct share_leader *l)
     partition_unobserve(l->partition, &l->observer);
     timer_wheel_cancel(&c->timers, &l->timer);
     list_remove(&c->share_core->leaders, &l->link);
-    mem_free(l);
+    mem_counted_free(l);
 }
 
 static void moved(struct partition_observer *o, enum err e)
@@ -234,7 +234,8 @@ static struct share_leader *attach(struct partition *p)
     struct share_leader *l = leader_of_observer(partition_observer(p, &hooks));
     struct share_core *sc = share_core_get(p->core);
 
-    if (l != NULL || sc == NULL || (l = mem_zalloc(1, sizeof(*l))) == NULL) {
+    if (l != NULL || sc == NULL ||
+        (l = mem_counted_alloc(&sc->core->memory[MEMORY_QUEUES].bytes, sizeof(*l))) == NULL) {
         return l;
     }
     l->partition = p;

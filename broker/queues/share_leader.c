@@ -128,7 +128,8 @@ struct share_partition *share_leader_create(struct share_leader *l, struct bytes
 {
     struct share_partition *old = group_find(l, group);
     bool fits = group.len <= DURABLE_MAP_GROUP_BYTES_MAX &&
-                (old != NULL || l->groups.len < SHARE_GROUPS_PER_PARTITION_MAX);
+                (old != NULL || (l->groups.len < SHARE_GROUPS_PER_PARTITION_MAX &&
+                                 share_core_admits_group(l->partition->core->share_core)));
     struct share_partition *sp = fits ? share_partition_new(l, group) : NULL;
 
     if (sp == NULL) {

@@ -411,7 +411,13 @@ void share_part_acquire(struct partition_op *op, struct partition *p)
     part->attempt.is_busy = part->attempt.did_park = part->on_partition.was_woken = false;
     part->result.error = leader_for(p, part->call->receive.is_wanted, &l);
     if (part->result.error == KAFKA_NONE && l->phase == SHARE_LEADER_ACTIVE) {
+        struct memory_account *memory = &p->core->memory[MEMORY_QUEUES];
+        const size_t before = memory->bytes;
+
         acquire(l, part, was_woken);
+        if (memory->bytes > before) {
+            memory_user_adds(memory, MEMORY_USER_TOPIC, p->topic, memory->bytes - before);
+        }
     } else if (part->result.error == KAFKA_NONE && part->attempt.is_first) {
         part->attempt.is_busy = true;
         share_part_park(&l->parked, part);

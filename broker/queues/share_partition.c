@@ -308,12 +308,14 @@ static void read_ended(struct share_reader *r)
 
 struct share_partition *share_partition_new(struct share_leader *leader, struct bytes group)
 {
-    struct share_partition *sp = mem_zalloc(1, sizeof(*sp) + group.len);
     struct core *c = leader->partition->core;
+    struct memory_account *memory = &c->memory[MEMORY_QUEUES];
+    struct share_partition *sp = mem_counted_alloc(&memory->bytes, sizeof(*sp) + group.len);
 
     if (sp == NULL) {
         return NULL;
     }
+    memory_user_adds(memory, MEMORY_USER_TOPIC, leader->partition->topic, sizeof(*sp) + group.len);
     sp->leader = leader;
     sp->partition = leader->partition;
     sp->group_len = group.len;
@@ -323,7 +325,7 @@ struct share_partition *share_partition_new(struct share_leader *leader, struct 
     sp->timer.fire = timer_fired;
     sp->next_due_ms = sp->head_expires_ms = INT64_MAX;
     buf_init(&sp->filter_text, RECORD_FILTER_BYTES_MAX);
-    share_spans_init(&sp->state, &sp->settings, &c->share_core->memory, env_random(c->env));
+    share_spans_init(&sp->state, &sp->settings, &memory->bytes, env_random(c->env));
     share_partition_read_clock(sp);
     share_reader_init(&sp->reader, sp->partition, read_ended);
     return sp;
@@ -366,7 +368,7 @@ void share_partition_free(struct share_partition *sp)
     share_spans_deinit(&sp->state);
     record_filter_free(sp->filter);
     buf_deinit(&sp->filter_text);
-    mem_free(sp);
+    mem_counted_free(sp);
 }
 
 /* ---- lag and depth ---- */

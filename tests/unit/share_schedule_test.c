@@ -331,7 +331,7 @@ static void set_other_memory(struct queue *q, int64_t change)
 {
     struct partition *p = enter(q);
 
-    p->core->share_core->memory += (size_t)change;
+    p->core->memory[MEMORY_QUEUES].bytes += (size_t)change;
     trio_leave(p->core);
 }
 

@@ -305,7 +305,7 @@ enum err bands_adopt(struct bands_reader *r, const struct bands_position *positi
 enum err bands_open(struct partition *p, const struct bands_position *position,
                     void (*wake)(void *context), void *context, struct bands_reader **out)
 {
-    struct bands_reader *r = mem_zalloc(1, sizeof(*r));
+    struct bands_reader *r = mem_counted_alloc(&p->core->memory[MEMORY_QUEUES].bytes, sizeof(*r));
 
     if (r == NULL) {
         return fail(ERR_NOMEM, "out of memory for the position of a share group");
@@ -319,7 +319,7 @@ enum err bands_open(struct partition *p, const struct bands_position *position,
     }
     enum err e = bands_adopt(r, position);
     if (e != OK) {
-        mem_free(r);
+        mem_counted_free(r);
         return e;
     }
     *out = r;
@@ -336,5 +336,5 @@ void bands_close(struct bands_reader *r)
         skipped_clear(&r->bands[i]);
         buf_deinit(&r->bands[i].skipped);
     }
-    mem_free(r);
+    mem_counted_free(r);
 }

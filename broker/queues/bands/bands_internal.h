@@ -7,7 +7,7 @@
 
 enum { BANDS_DUE_RUN_MAX = 128, BANDS_RUN_MAX = 512, BANDS_SKEW_MS_MAX = 60 * 1000 };
 
-enum { PREVIEW_KEYS_MAX = 24 };
+enum { PREVIEW_KEYS_MAX = 24, PREVIEW_MEMORY_PERCENT = 50 };
 
 /* A preview caches the skipped records of a block that are due first. It is made when the block's detail is read, so some of its
  * records may have been yielded since. */

@@ -29,7 +29,7 @@ const struct band_block *bands_block_of(const struct band_table *t, const struct
 
 static void preview_drop(struct skipped *s)
 {
-    mem_free(s->preview);
+    mem_counted_free(s->preview);
     s->preview = NULL;
 }
 
@@ -108,13 +108,17 @@ static bool is_skipped(const struct band_peek *k, const struct band_detail *d, i
            band_is_pending(k->at, band_key_at(d, offset));
 }
 
-/* Builds the preview from d->order[first] up to d->order[end]. If memory runs out, the block is read again when needed. */
+/* Builds the preview from d->order[first] up to d->order[end]. If memory is short, the block is read again when needed. */
 static void preview_make(const struct band_peek *k, const struct band_detail *d, struct skipped *s,
                          uint32_t first, uint32_t end)
 {
     const int64_t floor = bands_floor(k->reader);
-    struct preview *p = s->preview != NULL ? s->preview : mem_alloc(sizeof(*p));
+    struct memory_account *memory = &k->reader->partition->core->memory[MEMORY_QUEUES];
+    struct preview *p = s->preview;
 
+    if (p == NULL && memory_excess(memory, PREVIEW_MEMORY_PERCENT) == 0) {
+        p = mem_counted_alloc(&memory->bytes, sizeof(*p));
+    }
     s->preview = p;
     if (p == NULL) {
         return;

@@ -9,8 +9,16 @@ enum {
     BYTES_SOFT = 8 << 20,
     SLOW_BYTES_SOFT = 32 << 20,
     SLOW_US = 250 * US_PER_MS,
+    BYTES_ALWAYS = 64 << 10, /* of each of the two budgets, however short memory is */
+    MEMORY_PERCENT = 60,
     TURN_US = 2 * US_PER_MS,
 };
+
+static bool has_room(const struct forward_budget *b, size_t bytes, size_t limit)
+{
+    return bytes < BYTES_ALWAYS ||
+           (bytes < limit && memory_excess(&b->core->memory[MEMORY_QUEUES], MEMORY_PERCENT) == 0);
+}
 
 static bool is_in_time(const struct forward_budget *b, uint64_t since_us)
 {
@@ -22,7 +30,7 @@ static uint64_t grant_waiting(struct core *c, struct core_chore *chore)
     struct forward_budget *b = CONTAINER_OF(chore, struct forward_budget, chore);
     const uint64_t start_us = env_now_us(c->env);
 
-    while (!list_empty(&b->waiting) && b->bytes < BYTES_SOFT) {
+    while (!list_empty(&b->waiting) && has_room(b, b->bytes, BYTES_SOFT)) {
         struct forward_claim *claim =
             CONTAINER_OF(list_take(&b->waiting), struct forward_claim, link);
 
@@ -36,7 +44,7 @@ static uint64_t grant_waiting(struct core *c, struct core_chore *chore)
 
 static void wake_if_waiting(struct forward_budget *b)
 {
-    if (!list_empty(&b->waiting) && b->bytes < BYTES_SOFT) {
+    if (!list_empty(&b->waiting) && has_room(b, b->bytes, BYTES_SOFT)) {
         core_chore_wake(&b->chore);
     }
 }
@@ -54,14 +62,15 @@ void forward_budget_deinit(struct forward_budget *b)
 
 bool forward_budget_admits_retry(const struct forward_budget *b)
 {
-    return b->slow_bytes < SLOW_BYTES_SOFT;
+    return has_room(b, b->slow_bytes, SLOW_BYTES_SOFT);
 }
 
 void forward_claim_start(struct forward_claim *claim)
 {
     struct forward_budget *b = claim->budget;
 
-    if (list_empty(&b->waiting) && b->bytes < BYTES_SOFT && is_in_time(b, b->core->now_us)) {
+    if (list_empty(&b->waiting) && has_room(b, b->bytes, BYTES_SOFT) &&
+        is_in_time(b, b->core->now_us)) {
         claim->granted(claim);
     } else {
         list_add_last(&b->waiting, &claim->link);
@@ -90,6 +99,7 @@ void forward_claim_hold(struct forward_claim *claim, size_t bytes, bool is_retry
     ASSERT(claim->bytes == 0);
     claim->bytes = bytes;
     claim->is_slow = is_retry;
+    memory_charge(&b->core->memory[MEMORY_QUEUES], bytes);
     *(is_retry ? &b->slow_bytes : &b->bytes) += bytes;
     if (!is_retry && bytes > 0) {
         claim->timer.fire = became_slow;
@@ -106,6 +116,7 @@ void forward_claim_end(struct forward_claim *claim)
     }
     timer_wheel_cancel(&b->core->timers, &claim->timer);
     *(claim->is_slow ? &b->slow_bytes : &b->bytes) -= claim->bytes;
+    memory_release(&b->core->memory[MEMORY_QUEUES], claim->bytes);
     claim->bytes = 0;
     wake_if_waiting(b);
 }

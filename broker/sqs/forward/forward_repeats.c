@@ -55,19 +55,42 @@ static void sort_last_block(struct searched_queue *q)
     }
 }
 
-static enum err remember(struct searched_queue *q, int64_t number)
+static void forget_ids(const struct forward_repeats *r, struct searched_queue *q)
 {
+    memory_release(&r->core->memory[MEMORY_QUEUES], (size_t)q->ids.capacity * sizeof(int64_t));
+    mem_free(q->ids.at);
+    q->ids.at = NULL;
+    q->ids.len = q->ids.capacity = 0;
+    q->next_offset = 0;
+}
+
+/* Without memory the search fails, and starts over later. It keeps nothing meanwhile, so that another search can finish. */
+static enum err grow_ids(const struct forward_repeats *r, struct searched_queue *q)
+{
+    struct memory_account *memory = &r->core->memory[MEMORY_QUEUES];
+    const size_t before = (size_t)q->ids.capacity * sizeof(int64_t);
+
+    if (2 * before > memory_room(memory) ||
+        !ARRAY_RESERVE(ARRAY_HEAP, q->ids.at, q->ids.capacity, q->ids.len + 1, q->ids.max)) {
+        memory->refusals++;
+        forget_ids(r, q);
+        return fail(ERR_NOMEM, "out of memory for the ids of forwarded messages");
+    }
+    memory_charge(memory, (size_t)q->ids.capacity * sizeof(int64_t) - before);
+    return OK;
+}
+
+static enum err remember(const struct forward_repeats *r, int64_t number)
+{
+    struct searched_queue *q = r->wanted;
+
     if (q->ids.len == q->ids.max) {
         q->has_dropped_ids = true;
         q->ids.len /= 2;
         memcpy(q->ids.at, q->ids.at + q->ids.len, (size_t)q->ids.len * sizeof(int64_t));
     }
-    int64_t *id = ARRAY_ADD(ARRAY_HEAP, &q->ids);
-
-    if (id == NULL) {
-        return fail(ERR_NOMEM, "out of memory for the ids of forwarded messages");
-    }
-    *id = number;
+    TRY(q->ids.len == q->ids.capacity ? grow_ids(r, q) : OK);
+    q->ids.at[q->ids.len++] = number;
     if (q->ids.len % q->block_ids == 0) {
         sort_last_block(q);
     }
@@ -97,7 +120,7 @@ void forward_repeats_deinit(struct forward_repeats *r)
 {
     routed_call_cancel(&r->call);
     for (int32_t i = 0; i < r->queues.len; i++) {
-        mem_free(r->queues.at[i].ids.at);
+        forget_ids(r, &r->queues.at[i]);
     }
     mem_free(r->queues.at);
     arena_deinit(&r->arena);
@@ -258,7 +281,7 @@ static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
         for (int32_t i = 0; i < prefixes->count; i++) {
             if (bytes_starts_with(h.id, prefixes->at[i]) &&
                 bytes_to_i64(bytes_slice(h.id, prefixes->at[i].len, h.id.len), &number) == OK) {
-                TRY(remember(r->wanted, i < prefixes->first_old ? number : ~number));
+                TRY(remember(r, i < prefixes->first_old ? number : ~number));
             }
         }
     }

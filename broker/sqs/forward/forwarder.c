@@ -571,7 +571,7 @@ static void end(struct forwarder *f)
 struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwarding_record *key,
                                 int32_t partition)
 {
-    struct forwarder *f = mem_zalloc(1, sizeof(*f));
+    struct forwarder *f = mem_counted_alloc(&pool->core->memory[MEMORY_QUEUES].bytes, sizeof(*f));
 
     if (f == NULL) {
         return NULL;
@@ -628,5 +628,5 @@ void forwarder_release(struct forwarder *f)
 
 void forwarder_free(struct forwarder *f)
 {
-    mem_free(f);
+    mem_counted_free(f);
 }
