@@ -471,7 +471,7 @@ const char *durable_map_store_check(const struct machine *m)
 
 /* ---- state machine callbacks ---- */
 
-static enum err create(struct machine *m, void **state)
+static enum err create(struct machine *m, enum memory_kind kind, void **state)
 {
     struct durable_map_store *s = mem_zalloc(1, sizeof(*s));
 
@@ -481,10 +481,20 @@ static enum err create(struct machine *m, void **state)
     s->machine = m;
     s->core = machine_core(m);
     s->sweep_timer.fire = sweep_again;
-    durable_map_table_init(&s->table, random_id(s), &s->core->memory[MEMORY_QUEUES].bytes);
+    durable_map_table_init(&s->table, random_id(s), &s->core->memory[kind].bytes);
     buffers_init(s);
     *state = s;
     return OK;
+}
+
+static enum err create_for_queues(struct machine *m, void **state)
+{
+    return create(m, MEMORY_QUEUES, state);
+}
+
+static enum err create_for_objects(struct machine *m, void **state)
+{
+    return create(m, MEMORY_OBJECT_LISTS, state);
 }
 
 static enum err load(void *state, struct bytes batch)
@@ -584,13 +594,14 @@ static void destroy(void *state)
     mem_free(s);
 }
 
-#define STORE_MACHINE(name, role_)                                                          \
-    {                                                                                       \
-        .topic = (name), .role = (role_), .create = create, .load = load, .loaded = loaded, \
-        .committed = committed, .lost = lost, .image_changed = image_changed,               \
-        .discard = durable_map_discard, .destroy = destroy,                                 \
+#define STORE_MACHINE(name, role_, create_)                                                    \
+    {                                                                                          \
+        .topic = (name), .role = (role_), .create = (create_), .load = load, .loaded = loaded, \
+        .committed = committed, .lost = lost, .image_changed = image_changed,                  \
+        .discard = durable_map_discard, .destroy = destroy,                                    \
     }
 
-const struct machine_kind share_state_machine = STORE_MACHINE(SHARE_STATE_TOPIC, PLOG_OFFSETS);
+const struct machine_kind share_state_machine =
+    STORE_MACHINE(SHARE_STATE_TOPIC, PLOG_OFFSETS, create_for_queues);
 const struct machine_kind remote_state_machine =
-    STORE_MACHINE(REMOTE_STATE_TOPIC, PLOG_REMOTE_STATE);
+    STORE_MACHINE(REMOTE_STATE_TOPIC, PLOG_REMOTE_STATE, create_for_objects);

@@ -8,6 +8,7 @@
 #include "schema/delete_topics.h"
 #include "tests/sim/bands_stage.h"
 #include "tests/sim/nemesis.h"
+#include "tests/sim/squeeze.h"
 
 #include <stdio.h>
 
@@ -81,6 +82,62 @@ SCENARIO(bands_and_queue_state_survive_a_nemesis, SIM_FEW_SEEDS)
     bands_stage_run_for(&s, 10ULL * SECOND_US);
     nemesis_calm(nemesis);
     nemesis_free(nemesis);
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
+}
+
+static struct memory_account id_memory(const struct bands_stage *s, int broker)
+{
+    const struct partition *p = bands_stage_partition(s, broker);
+
+    return p == NULL ? (struct memory_account){0} : p->core->memory[MEMORY_DEDUPLICATION];
+}
+
+/* Each broker spills its ids at other offsets. */
+SCENARIO(bands_find_duplicates_of_spilled_ids, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, run->seed % 3 == 0 ? 1 : 3);
+    struct memory_budget *budgets = ARENA_ARRAY(run->arena, struct memory_budget, s.cluster.count);
+    uint64_t evictions = 0;
+
+    s.deletes = run->seed % 4 == 1;
+    bands_stage_begin(&s, DEDUP);
+    struct nemesis *nemesis = cluster_stage_nemesis(&s.cluster, SECOND_US, SECOND_US);
+
+    for (int round = 0; round < 200; round++) {
+        for (int i = 0; i < s.cluster.count; i++) {
+            squeeze_limit_set(&budgets[i], MEMORY_DEDUPLICATION, (size_t)4096 << i);
+            squeeze(s.cluster.brokers[i].node, &budgets[i], MEMORY_DEDUPLICATION);
+            evictions += id_memory(&s, i).evictions;
+        }
+        if (round % 25 == 24 && run->seed % 2 == 0) {
+            (void)each_file(&s, 0, ".lanes", flip_a_bit);
+        }
+        bands_stage_run_for(&s, SECOND_US / 20);
+    }
+    nemesis_calm(nemesis);
+    nemesis_free(nemesis);
+    (void)bands_stage_finish(&s);
+    SCENARIO_CHECK(evictions > 0 || run->seed > 2, "no id was spilled");
+    bands_stage_end(&s);
+}
+
+SCENARIO(bands_free_expired_ids_and_do_not_load_them, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    bands_stage_begin(&s, "weir.queue.dedup.ms", "20000");
+    bands_stage_run_for(&s, 5ULL * SECOND_US);
+    SCENARIO_CHECK(id_memory(&s, 0).bytes > 0 || run->seed > 2, "the ids are not counted");
+    sim_run_for(run->sim, 80ULL * SECOND_US);
+    SCENARIO_CHECK(id_memory(&s, 0).bytes == 0, "an idle queue keeps expired ids");
+    restart(&s, 0);
+    for (int ms = 0; ms < 500; ms++) {
+        sim_run_for(run->sim, 1000);
+        SCENARIO_CHECK(id_memory(&s, 0).largest.bytes < 32 << 10, "expired ids were loaded");
+    }
+    s.takes = true;
     (void)bands_stage_finish(&s);
     bands_stage_end(&s);
 }

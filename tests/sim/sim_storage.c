@@ -238,6 +238,7 @@ static enum err start_stores(struct storage_host *h, struct store_recovery *r)
                                  .home = h->pollers[i],
                                  .data_dir = DATA_DIR,
                                  .core = i,
+                                 .memory = h->accounts,
                                  .memory_bytes_max = h->memory_bytes,
                                  .journal_file_bytes = h->journal_file_bytes,
                                  .clock = clock,

@@ -82,6 +82,7 @@ struct storage_host {
     struct expiry_upgrade upgrade; /* that the next start is told */
     struct env_poller *pollers[STORAGE_CORES_LIMIT];
     uint64_t deadlines_us[STORAGE_CORES_LIMIT]; /* as of each core's last turn */
+    struct memory_account *accounts;            /* store_config.memory, for a host with one core */
     struct env_lane *read_lane;
     struct store *stores[STORAGE_CORES_LIMIT];
     struct storage_log logs[STORAGE_LOGS];

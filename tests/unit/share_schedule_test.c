@@ -342,6 +342,7 @@ TEST(share_groups_postpone_no_more_jobs_when_memory_is_short)
     struct bytes delayed = stage_build(
         &q->t, (struct stage_batch){.count = GAP, .headers = PAIRS("weir-delay-ms", "900000")});
 
+    CHECK_EQ(stage_fetch(&q->t, "a", 1, 100)->count, 0);
     set_other_memory(q, OTHER_BYTES);
     for (int i = 0; i < PAGES; i++) {
         CHECK_EQ(stage_send(&q->t, delayed).error_code, KAFKA_NONE);

@@ -1,0 +1,106 @@
+"""Floods of producers, de-duplication ids and share groups, for memory_ids_test.py and a benchmark.
+
+Each takes a node with `limit_bytes`, offers TIMES what fits in its memory for state, and returns a check for after a restart.
+"""
+import gzip
+import struct
+import time
+
+from ask import GROUP, Client, Refused, accept, api, patiently
+from batch import batch, record
+from memory_flood import FLOOD, MIB, TIMES
+from node import until
+from share_client import Member, parts
+
+PARTITIONS, DEPTH = 200, 10
+PRODUCER_BYTES, ID_BYTES, GROUP_BYTES = 700, 32, 3000  # as the broker charges them
+GZIP = 1
+BATCH_IDS, QUEUE_BATCHES = 7500, 120
+
+
+def too_many(node, entry_bytes):
+    return TIMES * (node.limit_bytes - 40 * MIB) // 2 // entry_bytes
+
+
+def connect(node):
+    client = Client(node.at)
+    client.client_id = FLOOD
+    return client
+
+
+def produce_everywhere(client, batches):
+    """Sends each batch to all partitions of `wide`. Returns a set of (error, offset) for each. The generic codec would be too slow."""
+    for data in batches:
+        client.send_bytes(api("produce"), 3, struct.pack(">hhiih4si", -1, -1, 60000, 1, 4, b"wide", PARTITIONS) +
+                          b"".join(struct.pack(">ii", p, len(data)) + data for p in range(PARTITIONS)))
+    client.unanswered.clear()
+    return [set(struct.iter_unpack(">4xhq8x", client.take(int.from_bytes(client.take(4), "big"))[18:-4])) for _ in batches]
+
+
+def short_lived_producers(node):
+    sent = []
+    with connect(node) as client:
+        client.create("wide", PARTITIONS)
+        patiently(client.end_of, "wide", PARTITIONS - 1)
+        while len(sent) * PARTITIONS < too_many(node, PRODUCER_BYTES):
+            batches = [batch(producer_id=patiently(client.producer_id)[0], producer_epoch=0, sequence=0) for _ in range(DEPTH)]
+            sent += zip(batches, produce_everywhere(client, batches))
+    assert {error for _, results in sent for error, _ in results} == {0}
+
+    def retries_are_recognized():
+        with connect(node) as again:
+            patiently(again.end_of, "wide", PARTITIONS - 1)
+            for data, results in sent[::len(sent) // 5]:
+                assert produce_everywhere(again, [data]) == [results]
+    return retries_are_recognized
+
+
+def send_ids(client, topic, data):
+    try:
+        return patiently(client.produce, topic, 0, data)
+    except Refused as error:
+        assert error.name == "NOT_ENOUGH_REPLICAS" and "memory for de-duplication ids" in error.message, error
+        return None
+
+
+def deduplication_ids(node):
+    now = int(time.time() * 1000)
+    records = b"".join(record(i, headers=[(b"weir-id", b"@@@@%04d" % i)]) for i in range(BATCH_IDS))
+    batches = [batch(BATCH_IDS, gzip.compress(records.replace(b"@@@@", b"%04d" % n), 1), attributes=GZIP, first_time=now)
+               for n in range(QUEUE_BATCHES)]
+    settings = {"weir.queue": "true", "weir.queue.dedup.ms": "3600000", "weir.queue.dedup.max": "1000000"}
+    with connect(node) as client:
+        queues = {f"q{n}": client.create(f"q{n}", 1, settings) for n in range(too_many(node, ID_BYTES * BATCH_IDS * QUEUE_BATCHES))}
+        for data in batches:
+            for topic in queues:
+                until(lambda t=topic, d=data: send_ids(client, t, d), "the queue accepts ids")
+
+    def repeats_are_skipped():
+        for topic, topic_id in queues.items():
+            with Member(node.at, "check", topic_id) as member:
+                patiently(member.coordinator, "check")
+                start = {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": BATCH_IDS * QUEUE_BATCHES}]}
+                patiently(lambda s=start: accept(member.call("alter_share_group_offsets", 0, group_id="check", topics=[s]), "reset"))
+                for data in (batches[0], batches[-1], batch(records=record(headers=[(b"weir-id", b"new")]), first_time=now)):
+                    last = until(lambda t=topic, d=data: send_ids(member, t, d), "the queue accepts ids")
+                assert member.acquire({0: []}) == [(0, last["base_offset"], 1)]
+    return repeats_are_skipped
+
+
+def share_groups(node):
+    """Stops after a few refused groups, because the rest would be refused too."""
+    with connect(node) as client:
+        topic_id, refused = client.create("wide", PARTITIONS), 0
+        client.alter(GROUP, "g0", {"share.auto.offset.reset": "earliest"})
+    for n in range(too_many(node, GROUP_BYTES * PARTITIONS)):
+        with Member(node.at, f"g{n}", topic_id) as member:
+            results = parts(member.share_fetch({p: [] for p in range(PARTITIONS)}, max_wait_ms=2000 if n == 0 else 0)).values()
+            refused += any("short of memory" in (p["error_message"] or "") for p in results)
+        if refused == DEPTH:
+            break
+
+    def the_first_group_works():
+        with Member(node.at, "g0", topic_id) as first:
+            patiently(first.produce, "wide", 0, batch())
+            assert first.acquire({p: [] for p in range(PARTITIONS)}) == [(0, 0, 1)]
+    return the_first_group_works

@@ -1,0 +1,123 @@
+/* tests/sim/everything/spills.c: brokers have room for only a few producers and de-duplication ids, and each has a different limit.
+ *
+ * CHECKED  Many producers repeat their last batch after long pauses, and get its first offset. The log has each batch once. The other
+ *          parts check the same for their own producers and ids.
+ */
+#include "tests/sim/everything/world.h"
+#include "tests/sim/squeeze.h"
+
+#define TOPIC    "spilled"
+#define FIRST_ID (INT64_C(1) << 61)
+
+enum { PRODUCERS = 24, SENDS_PER_ACT = 3, SMALLEST_BYTES = 2048, AMPLE_BYTES = 8 << 20 };
+
+static const enum memory_kind kinds[] = {MEMORY_PRODUCERS, MEMORY_DEDUPLICATION};
+
+struct spills {
+    struct memory_budget *budgets; /* by broker */
+    struct {
+        int32_t sequence;
+        bool is_acknowledged;
+        int64_t offset;
+        int32_t read_count;
+    } of[PRODUCERS];
+};
+
+static void set_limits(struct world *w, struct spills *s, bool are_small)
+{
+    for (int i = 0; i < w->cluster.count; i++) {
+        for (size_t k = 0; k < COUNT_OF(kinds); k++) {
+            squeeze_limit_set(&s->budgets[i], kinds[k],
+                              are_small ? (size_t)SMALLEST_BYTES << world_below(w, 5)
+                                        : AMPLE_BYTES);
+        }
+    }
+}
+
+static void send_batch(struct world *w, struct spills *s, int p)
+{
+    const struct script_producer as = {
+        .id = FIRST_ID + p, .topic = TOPIC, .sequence = s->of[p].sequence};
+    const struct batch_builder_record record = {
+        .key = bytes_of(world_text(w, "%d", as.sequence * PRODUCERS + p))};
+    const struct script_ack ack = script_try_produce_as(w->admin, &as, &record, 1);
+
+    SCENARIO_CHECK(ack.error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER, "producer %d is out of order",
+                   p);
+    if (ack.error == KAFKA_NONE) {
+        SCENARIO_CHECK(!s->of[p].is_acknowledged || ack.offset == s->of[p].offset,
+                       "the retry of producer %d was stored again", p);
+        s->of[p].is_acknowledged = true;
+        s->of[p].offset = ack.offset;
+    }
+}
+
+static void set_up(struct world *w, void *state)
+{
+    struct spills *s = state;
+
+    s->budgets = ARENA_ARRAY(w->run->arena, struct memory_budget, w->cluster.count);
+    set_limits(w, s, true);
+    script_create(w->admin, &(struct script_topic){TOPIC, 1, {SCRIPT_SPREAD}, w->replicas, {NULL}});
+    for (int p = 0; p < PRODUCERS; p++) {
+        send_batch(w, s, p);
+    }
+}
+
+static void act(struct world *w, void *state)
+{
+    struct spills *s = state;
+
+    for (int i = 0; i < w->cluster.count; i++) {
+        for (size_t k = 0; world_is_up(w, i) && k < COUNT_OF(kinds); k++) {
+            squeeze(w->cluster.brokers[i].node, &s->budgets[i], kinds[k]);
+        }
+    }
+    for (int i = 0; i < SENDS_PER_ACT; i++) {
+        const int p = (int)world_below(w, PRODUCERS);
+
+        if (s->of[p].is_acknowledged && world_chance(w, 50)) {
+            s->of[p].is_acknowledged = false;
+            s->of[p].sequence++;
+        }
+        send_batch(w, s, p);
+    }
+}
+
+static void calm(struct world *w, void *state)
+{
+    set_limits(w, state, false);
+}
+
+static void take(void *context, const struct script_record *r)
+{
+    struct spills *s = context;
+    int64_t number = 0;
+
+    SCENARIO_CHECK(bytes_to_i64(r->key, &number) == OK &&
+                       number / PRODUCERS == s->of[number % PRODUCERS].read_count++,
+                   "offset %" PRId64 " of " TOPIC " repeats or skips a batch", r->offset);
+}
+
+static void verify(struct world *w, void *state)
+{
+    struct spills *s = state;
+
+    for (int p = 0; p < PRODUCERS; p++) {
+        s->of[p].read_count = 0;
+        if (s->of[p].is_acknowledged) {
+            send_batch(w, s, p);
+        }
+    }
+    script_read_all(w->admin, &(struct script_reader){.topic = TOPIC, .take = take, .context = s});
+    for (int p = 0; p < PRODUCERS; p++) {
+        SCENARIO_CHECK(s->of[p].read_count >= s->of[p].sequence + s->of[p].is_acknowledged,
+                       "a batch of producer %d is missing", p);
+    }
+}
+
+const struct part spills_part = {.state_bytes = sizeof(struct spills),
+                                 .set_up = set_up,
+                                 .act = act,
+                                 .calm = calm,
+                                 .verify = verify};

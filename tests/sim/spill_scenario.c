@@ -1,0 +1,375 @@
+/* tests/sim/spill_scenario.c: one log with far more producers than fit in memory.
+ *
+ * Batches are appended as on a follower, without loading their producer. Whatever happens, a loaded producer must recognize its last
+ * batches, accept the next one, and refuse a gap.
+ */
+#include "storage/plog_producers.h"
+#include "storage/plog_raft.h"
+#include "storage/producers/spill.h"
+#include "tests/sim/scenario.h"
+#include "tests/sim/sim_storage.h"
+#include "tests/sim/squeeze.h"
+
+enum { PRODUCERS = 150, BATCHES_MAX = 24000, LIMIT_BYTES = 16 << 10, TRIES_MAX = 20000 };
+
+struct stage {
+    struct scenario_run *run;
+    struct storage_host *host;
+    struct memory_budget budget;
+    struct memory_account accounts[MEMORY_KIND_COUNT];
+    int32_t producer_at[BATCHES_MAX]; /* by offset */
+};
+
+static struct plog *log_of(const struct stage *s)
+{
+    return s->host->logs[0].log;
+}
+
+static int below(const struct stage *s, int limit)
+{
+    return (int)(env_random(s->host->env) % (uint64_t)limit);
+}
+
+static struct stage *stage_new(struct scenario_run *run, size_t limit_bytes)
+{
+    struct stage *s = ARENA_NEW(run->arena, struct stage);
+
+    s->run = run;
+    s->host = storage_host_new(run->sim, sim_node_add(run->sim, "10.0.0.1"));
+    s->host->accounts = s->accounts;
+    s->host->logs[0].damaged = true; /* the host's model does not follow this log */
+    s->host->logs[0].settings.segment_bytes = (int64_t)limit_bytes;
+    squeeze_limit_set(&s->budget, MEMORY_PRODUCERS, limit_bytes);
+    memory_account_open(&s->accounts[MEMORY_PRODUCERS], &s->budget, MEMORY_PRODUCERS);
+    SCENARIO_CHECK(storage_start(s->host, 1) == OK, "startup: %s", err_crumb());
+    return s;
+}
+
+static void turn(const struct stage *s, int tries)
+{
+    SCENARIO_CHECK(tries < TRIES_MAX, "no progress");
+    (void)storage_turn(s->host);
+    sim_run_for(s->run->sim, 1000);
+}
+
+static void run_for(const struct stage *s, int ms)
+{
+    for (int i = 0; i < ms; i++) {
+        turn(s, 0);
+    }
+}
+
+static int32_t next_sequence(const struct stage *s, int32_t producer, int64_t end)
+{
+    int32_t count = 0;
+
+    for (int64_t offset = 0; offset < end; offset++) {
+        count += s->producer_at[offset] == producer;
+    }
+    return count;
+}
+
+static void append_built(struct stage *s, int32_t producer, struct buf *batch)
+{
+    struct plog_appended at;
+
+    for (int i = 0;
+         plog_append(log_of(s), buf_view(batch), 0, env_wall_ms(s->host->env), &at) != OK; i++) {
+        turn(s, i);
+    }
+    s->producer_at[at.base_offset] = producer;
+    buf_deinit(batch);
+}
+
+static void append(struct stage *s, int32_t producer, int32_t sequence, uint16_t attributes)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    struct batch_builder b;
+    struct buf batch;
+
+    options.producer_id = producer;
+    options.producer_epoch = 0;
+    options.base_sequence = sequence;
+    options.attributes = attributes;
+    batch_builder_init(&b, 1024);
+    buf_init(&batch, 1024);
+    ASSERT(batch_builder_add(
+               &b, &(struct batch_builder_record){.key = BYTES("k"), .value = BYTES("v")}) == OK);
+    ASSERT(batch_builder_finish(&b, &options, &batch) == OK);
+    batch_builder_deinit(&b);
+    append_built(s, producer, &batch);
+}
+
+static void append_some(struct stage *s, int count)
+{
+    for (int i = 0; i < count; i++) {
+        const int32_t producer = below(s, PRODUCERS);
+
+        append(s, producer, next_sequence(s, producer, plog_end(log_of(s))), 0);
+        run_for(s, below(s, 3));
+    }
+}
+
+static enum producer_verdict verdict(const struct producers *p, int32_t producer, int32_t sequence,
+                                     int64_t *offset)
+{
+    const struct batch_header h = {
+        .producer_id = producer, .base_sequence = sequence, .record_count = 1};
+    struct producer_duplicate d = {.base_offset = -1};
+    const enum producer_verdict v = producers_check(p, &h, &d);
+
+    *offset = d.base_offset;
+    return v;
+}
+
+static void check_state(const struct stage *s, const struct producers *p, int32_t producer,
+                        int64_t end)
+{
+    const int32_t next = next_sequence(s, producer, end);
+    int32_t sequence = next;
+    int64_t found;
+
+    for (int64_t offset = end - 1; offset >= 0 && sequence > next - PRODUCER_BATCHES_SENT;
+         offset--) {
+        SCENARIO_CHECK(
+            s->producer_at[offset] != producer ||
+                (verdict(p, producer, --sequence, &found) == PRODUCER_DUPLICATE && found == offset),
+            "a retry of offset %" PRId64 " is not recognized", offset);
+    }
+    SCENARIO_CHECK(verdict(p, producer, next, &found) == PRODUCER_APPEND,
+                   "the next batch of producer %d is not accepted", producer);
+    SCENARIO_CHECK(next == 0 || verdict(p, producer, next + 1, &found) == PRODUCER_OUT_OF_ORDER,
+                   "producer %d may leave a gap", producer);
+}
+
+static const struct producers *load(const struct stage *s, int32_t producer)
+{
+    for (int i = 0; plog_load_producer(log_of(s), producer) != OK; i++) {
+        turn(s, i);
+    }
+    return plog_producers(log_of(s));
+}
+
+static void check_producer(const struct stage *s, int32_t producer)
+{
+    check_state(s, load(s, producer), producer, plog_end(log_of(s)));
+}
+
+static struct producers *export_at(const struct stage *s, int64_t end)
+{
+    struct producers *p = NULL;
+    struct buf snapshot;
+
+    buf_init(&snapshot, INT32_MAX);
+    for (int i = 0; plog_export_producers(log_of(s), PLOG_EXPORT_FOR_REPLICA, end, &snapshot) != OK;
+         i++) {
+        turn(s, i);
+    }
+    ASSERT(producers_new(1, &p) == OK && producers_restore(p, buf_view(&snapshot)) == OK);
+    SCENARIO_CHECK(producers_file_count(p) == 0, "the export needs files");
+    buf_deinit(&snapshot);
+    return p;
+}
+
+static void check_all(const struct stage *s)
+{
+    const int64_t end = MAX(plog_end(log_of(s)) - 5, 0);
+    struct producers *copy = export_at(s, end);
+
+    for (int32_t producer = 0; producer < PRODUCERS; producer++) {
+        check_state(s, copy, producer, end);
+        check_producer(s, producer);
+    }
+    producers_free(copy);
+}
+
+/* The host otherwise checks that a log's end never goes back. */
+static void forget_end(const struct stage *s)
+{
+    s->host->logs[0].model.acked = s->host->logs[0].model.written = 0;
+}
+
+static void restart(const struct stage *s)
+{
+    sim_disk_faults_clear(sim_node_disk(s->host->node));
+    SCENARIO_CHECK(storage_crash_and_restart(s->host, 1, below(s, 3) > 0) == OK, "%s", err_crumb());
+    forget_end(s);
+    SCENARIO_CHECK(memory_room(&s->accounts[MEMORY_PRODUCERS]) > 0, "startup exceeds the limit");
+}
+
+static void break_files(const struct stage *s, enum sim_disk_op op, bool for_ever)
+{
+    sim_disk_faults_clear(sim_node_disk(s->host->node));
+    sim_disk_fault_add(
+        sim_node_disk(s->host->node),
+        &(struct sim_disk_fault){
+            .op = op, .path_part = ".producers", .nth = 1, .for_ever = for_ever, .err = ERR_IO});
+}
+
+/* Counts the files whose path has `part`, and optionally flips a bit in each. */
+static int visit_files(const struct stage *s, const char *part, bool flips)
+{
+    struct sim_disk *disk = sim_node_disk(s->host->node);
+    struct buf paths;
+    int count = 0;
+
+    buf_init(&paths, 1 << 20);
+    ASSERT(sim_disk_files(disk, &paths) == OK);
+    for (size_t at = 0; at < paths.len; at += strlen((const char *)paths.at + at) + 1) {
+        const char *path = (const char *)paths.at + at;
+
+        if (strstr(path, part) != NULL && ++count > 0 && flips) {
+            (void)sim_disk_flip(disk, path, 20, 1);
+        }
+    }
+    buf_deinit(&paths);
+    return count;
+}
+
+SCENARIO(spilled_producers_survive_crashes_truncations_and_disk_errors, SIM_FEW_SEEDS)
+{
+    static const enum sim_disk_op ops[] = {SIM_DISK_READ, SIM_DISK_WRITE, SIM_DISK_SYNC};
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+    uint64_t ticket;
+
+    for (int step = 0; step < 40; step++) {
+        append_some(s, 1 + below(s, 80));
+        const int64_t cut = MAX(plog_end(log_of(s)) - 1 - below(s, 40), 0);
+        const int what = below(s, 10);
+
+        (void)plog_load_producer(log_of(s), s->producer_at[cut]);
+        (void)storage_turn(s->host);
+        if (what < 3) {
+            (void)plog_truncate_index(log_of(s), (uint64_t)cut, &ticket);
+            forget_end(s);
+            storage_settle(s->host);
+        } else if (what < 5) {
+            restart(s);
+        } else if (what == 5) {
+            break_files(s, ops[below(s, COUNT_OF(ops))], false);
+        }
+        check_producer(s, s->producer_at[cut]);
+    }
+    check_all(s);
+    SCENARIO_CHECK(s->accounts[MEMORY_PRODUCERS].evictions > PRODUCERS, "too few were spilled");
+    storage_host_free(s->host);
+    SCENARIO_CHECK(s->accounts[MEMORY_PRODUCERS].bytes == 0, "memory is still charged");
+}
+
+/* Without its checkpoint, the log knows only what a new replica would learn from it. */
+SCENARIO(spilled_producers_keep_their_batches_in_a_compacted_log, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+
+    append_some(s, 800);
+    storage_settle(s->host);
+    const uint64_t before = plog_bytes(log_of(s));
+
+    for (int i = 0; plog_bytes(log_of(s)) >= before || store_is_compacting(s->host->stores[0]);
+         i++) {
+        (void)plog_compact(log_of(s), &(struct plog_compaction){.max_lag_ms = INT64_MAX},
+                           plog_end(log_of(s)));
+        run_for(s, 10);
+        turn(s, i);
+    }
+    storage_settle(s->host);
+    SCENARIO_CHECK(visit_files(s, "/checkpoint", true) > 0, "there is no checkpoint");
+    restart(s);
+    check_all(s);
+    storage_host_free(s->host);
+}
+
+SCENARIO(spilled_producers_expire_with_their_files, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+
+    append(s, PRODUCERS, 0, 0);
+    run_for(s, 100);
+    const int64_t between_ms = env_wall_ms(s->host->env);
+
+    append_some(s, 200);
+    plog_expire_producers(log_of(s), between_ms);
+    SCENARIO_CHECK(producers_epoch(load(s, PRODUCERS), PRODUCERS) < 0,
+                   "an expired producer is back");
+    storage_settle(s->host);
+    SCENARIO_CHECK(visit_files(s, ".producers", true) > 0, "nothing was spilled");
+    check_all(s); /* only the record of the expired producer is corrupt */
+    plog_expire_producers(log_of(s), INT64_MAX);
+    storage_settle(s->host);
+    SCENARIO_CHECK(visit_files(s, ".producers", false) == 0 &&
+                       s->accounts[MEMORY_PRODUCERS].bytes == 0,
+                   "something is left");
+    storage_host_free(s->host);
+}
+
+static void abort_transaction(struct stage *s, int32_t producer, int16_t epoch)
+{
+    const struct batch_end_transaction marker = {
+        .producer_id = producer, .producer_epoch = epoch, .coordinator_epoch = 7};
+    struct buf batch;
+
+    buf_init(&batch, 1024);
+    ASSERT(batch_end_transaction_build(&batch, &marker) == OK);
+    append_built(s, producer, &batch);
+}
+
+SCENARIO(spilled_producers_stay_fenced_and_what_cannot_spill_is_refused, SIM_FEW_SEEDS)
+{
+    enum { OPEN = PRODUCERS, FENCED, ABORTING, NEW };
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+    const struct producers *p = plog_producers(log_of(s));
+    struct batch_header h = {.producer_id = ABORTING, .attributes = BATCH_TRANSACTIONAL};
+    int64_t offset;
+
+    append(s, OPEN, 0, BATCH_TRANSACTIONAL);
+    append(s, FENCED, 0, BATCH_TRANSACTIONAL);
+    abort_transaction(s, FENCED, 1);
+    append_some(s, 200);
+    storage_settle(s->host);
+    SCENARIO_CHECK(producers_epoch(p, OPEN) == 0 && producers_epoch(p, FENCED) < 0,
+                   "the wrong producer was spilled");
+    SCENARIO_CHECK(verdict(load(s, FENCED), FENCED, 1, &offset) == PRODUCER_FENCED &&
+                       producers_last_end(p, FENCED) == 2 &&
+                       producers_coordinator_epoch(p, FENCED) == 7,
+                   "the marker is forgotten");
+    for (int i = 0; plog_admits_producer(log_of(s), &h); i++) {
+        SCENARIO_CHECK(i < LIMIT_BYTES / 64, "aborted transactions are not limited");
+        append(s, ABORTING, i, BATCH_TRANSACTIONAL);
+        abort_transaction(s, ABORTING, 0);
+    }
+    h.producer_id = OPEN;
+    SCENARIO_CHECK(plog_admits_producer(log_of(s), &h), "an open transaction is refused");
+    h = (struct batch_header){.producer_id = NEW};
+    SCENARIO_CHECK(plog_admits_producer(log_of(s), &h), "a producer is refused");
+    break_files(s, SIM_DISK_WRITE, true);
+    append_some(s, 100);
+    storage_settle(s->host);
+    SCENARIO_CHECK(!plog_admits_producer(log_of(s), &h), "producers grow while spills fail");
+    sim_disk_faults_clear(sim_node_disk(s->host->node));
+    for (int i = 0; !plog_admits_producer(log_of(s), &h); i++) {
+        turn(s, i);
+    }
+    check_all(s);
+    storage_host_free(s->host);
+}
+
+SCENARIO(spilled_producers_bound_the_checkpoint_of_a_log, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, 1 << 30);
+
+    for (int32_t producer = 0; producer < BATCHES_MAX; producer++) {
+        append(s, producer, 0, 0);
+    }
+    for (int life = 0; life < 2; life++) {
+        storage_settle(s->host);
+        SCENARIO_CHECK(producers_count(plog_producers(log_of(s))) <= 10000, "too many in memory");
+        check_producer(s, life);
+        restart(s);
+    }
+    struct producers *copy = export_at(s, BATCHES_MAX);
+
+    check_state(s, copy, BATCHES_MAX / 2, BATCHES_MAX);
+    SCENARIO_CHECK(producers_epoch(copy, 2) < 0, "the export is not limited");
+    producers_free(copy);
+    storage_host_free(s->host);
+}
