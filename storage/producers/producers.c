@@ -69,7 +69,6 @@ enum {
     SNAPSHOT_BATCH_BYTES = 26,
     SNAPSHOT_FILE_FIELDS = 5,
     SNAPSHOT_FILE_BYTES = SNAPSHOT_PRODUCER_BYTES + SNAPSHOT_FILE_FIELDS * SNAPSHOT_BATCH_BYTES,
-    BUCKETS_PER_PRODUCER_MAX = 8,
 };
 
 /* The last sequence of a marker, when it is not known whether its epoch is new. */
@@ -125,20 +124,6 @@ void producer_forget(struct producers *p, struct producer_entry *one)
     map_remove(&p->by_id, &one->by_id);
     list_remove(&p->by_age, &one->by_age);
     mem_free(one);
-}
-
-void producers_shrink(struct producers *p)
-{
-    if (p->by_id.bucket_count <= BUCKETS_PER_PRODUCER_MAX * (p->by_age.len + 2)) {
-        return;
-    }
-    map_deinit(&p->by_id);
-    p->by_id = (struct map){0};
-    list_for_each (&p->by_age, link) {
-        struct map_link *by_id = &CONTAINER_OF(link, struct producer_entry, by_age)->by_id;
-
-        map_add(&p->by_id, by_id->hash, by_id);
-    }
 }
 
 struct producer_entry *producer_remember(struct producers *p, int64_t id)

@@ -52,8 +52,6 @@ struct producer_entry *producer_find(const struct producers *p, int64_t id);
 struct producer_entry *producer_remember(struct producers *p, int64_t id);
 void producer_forget(struct producers *p, struct producer_entry *one);
 void producer_keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch);
-/* Rebuilds the hash table if most of its buckets are unused. */
-void producers_shrink(struct producers *p);
 
 /* spill.c */
 
@@ -61,3 +59,5 @@ void producers_shrink(struct producers *p);
 void spill_note_new(struct producers *p, struct producer_entry *one);
 void spill_truncate(struct producers *p, int64_t end);
 void spill_expire(struct producers *p, int64_t before_ms);
+/* Rebuilds the hash table if most of its buckets are unused. */
+void producers_shrink(struct producers *p);

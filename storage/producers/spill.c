@@ -1,4 +1,7 @@
-/* storage/producers/spill.c: selects producers to spill, merges loaded ones, and maintains the list of files. */
+/* storage/producers/spill.c: selects producers to spill, merges loaded ones, and maintains the list of files.
+ *
+ * Files are never rewritten. Truncation and expiry only narrow the bounds in the list, and a file goes when all its records have expired.
+ */
 #include "storage/producers/spill.h"
 
 #include "base/mem.h"
@@ -8,6 +11,7 @@
 enum {
     SPILL_BATCHES_MAX = 8192,
     FILE_BATCHES = 16384, /* a file with this many records gets no more */
+    BUCKETS_PER_PRODUCER_MAX = 8,
     ABSENT_MAX = 2 * PRODUCERS_LOAD_MAX,
     /* Below feature level 5 a redrive's marks are ordinary producers with large ids. A log pins this many. */
     PLAIN_MARKS_PINNED = 32,
@@ -169,6 +173,20 @@ enum err producers_spill_begin(struct producers *p, int percent, uint64_t random
         }
     }
     return out->batches.len == 0 ? ERR_NOT_FOUND : select_file(p, oldest_ms, random, &out->file);
+}
+
+void producers_shrink(struct producers *p)
+{
+    if (p->by_id.bucket_count <= BUCKETS_PER_PRODUCER_MAX * (p->by_age.len + 2)) {
+        return;
+    }
+    map_deinit(&p->by_id);
+    p->by_id = (struct map){0};
+    list_for_each (&p->by_age, link) {
+        struct map_link *by_id = &CONTAINER_OF(link, struct producer_entry, by_age)->by_id;
+
+        map_add(&p->by_id, by_id->hash, by_id);
+    }
 }
 
 size_t producers_spill_end(struct producers *p, const struct producers_spill *spill)

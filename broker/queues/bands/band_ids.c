@@ -1,4 +1,7 @@
-/* broker/queues/bands/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it. */
+/* broker/queues/bands/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
+ *
+ * Room is reserved before an id is added, so a lack of memory never makes the table forget an id.
+ */
 #include "broker/queues/bands/band_ids.h"
 
 #include "base/mem.h"

@@ -1,4 +1,7 @@
-/* broker/queues/bands/band_saved_ids.c: a list of the written blocks that have ids. */
+/* broker/queues/bands/band_saved_ids.c: a list of the written blocks that have ids.
+ *
+ * The list can begin before the log does. It then keeps the index files of deleted records until their window has passed.
+ */
 #include "broker/queues/bands/band_saved_ids.h"
 
 #include "base/mem.h"
