@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/memory_budget.h"
 #include "protocol/batch_copy_range.h"
+#include "storage/plog_mirror.h"
 #include "storage/plog_task.h"
 #include "storage/producers/spill_job.h"
 #include "storage/storage_internal.h"
@@ -447,6 +448,7 @@ static void select_log(struct store *s)
         struct plog *l = CONTAINER_OF(link, struct plog, link);
         const size_t count = l->gone ? 0 : producers_count(l->producers);
 
+        spill_count(l); /* ended transactions are freed without a recount */
         s->spill.has_large_log = s->spill.has_large_log || count > PRODUCERS_PER_LOG_MAX;
         if (l->spill.work != NULL && l->spill.work->wants_write) {
             writers++;
@@ -503,7 +505,7 @@ uint64_t spill_deadline_us(const struct store *s)
 
 /* ---- startup ---- */
 
-enum err spill_at_open(struct plog *l, bool is_last)
+static enum err spill_blocking(struct plog *l, bool is_last)
 {
     const size_t count = producers_count(l->producers);
     struct store *s = l->store;
@@ -529,6 +531,31 @@ enum err spill_at_open(struct plog *l, bool is_last)
     l->spill.count_at_open = producers_count(l->producers);
     return e == ERR_NOSPACE && l->role == PLOG_RECORDS && (is_scratch(s) || is_above(s, 100)) ? e
                                                                                               : OK;
+}
+
+/* True if the producer state alone, without copies, exceeds the memory for all state, and this log pins a notable part. */
+static bool cannot_fit(const struct plog *l)
+{
+    const struct memory_account *a = account_of(l->store);
+
+    return a != NULL && a->budget != NULL && l->role == PLOG_RECORDS &&
+           strncmp(l->topic, "__", 2) != 0 &&
+           producers_pinned_bytes(l->producers) > PINNED_BYTES_FREE &&
+           memory_budget_used(a->budget, a->kind) / COPIES >
+               MAX(a->budget->state_bytes, memory_budget_limit_max(a->budget, a->kind));
+}
+
+enum err spill_at_open(struct plog *l, bool is_last)
+{
+    if (is_above(l->store, SPILL_PERCENT) && plog_mirror(l, NULL).mode == MIRROR_LOG_NEVER) {
+        transactions_forget_superseded(producers_transactions(l->producers));
+    }
+    TRY(spill_blocking(l, is_last));
+    spill_count(l);
+    return is_last && cannot_fit(l) ? fail(ERR_IO,
+                                           "its transactions do not fit in memory; restart "
+                                           "with more memory, and trim the topic")
+                                    : OK;
 }
 
 /* ---- requests of the log's owner ---- */

@@ -227,7 +227,7 @@ void share_leader_reload(struct share_leader *l, const char *why)
              "topic=%.*s partition=%d reason=%s", BYTES_ARG(p->topic), p->key.partition, why);
     share_leader_unload(l);
     l->waiting_since_us = waiting_since_us;
-    l->load_after_us = p->core->now_us + RELOAD_US;
+    l->load_after_us = MAX(l->load_after_us, p->core->now_us + RELOAD_US);
     tick_soon(l);
 }
 
@@ -404,6 +404,15 @@ static void committed(void *context, uint64_t mark)
 
 /* ---- loading ---- */
 
+/* Stored groups may not fit, after a failover or with a lower limit. Partitions with many groups then wait until there is room. */
+enum { LOAD_MEMORY_PERCENT = 110, GROUPS_ALWAYS_LOADED = 4, NO_MEMORY_RELOAD_US = 30 * US_PER_S };
+
+static bool lacks_memory(const struct share_leader *l)
+{
+    return l->groups.len >= GROUPS_ALWAYS_LOADED &&
+           memory_excess(&l->partition->core->memory[MEMORY_QUEUES], LOAD_MEMORY_PERCENT) > 0;
+}
+
 static enum err load_head(struct share_partition *sp, const struct share_head *head)
 {
     struct bands_position position;
@@ -446,6 +455,11 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
     if (key == SHARE_ENTRY_DELETION) {
         share_fence_raise(&l->newest_deletion, share_fence_load(value));
         return OK;
+    }
+    if (sp == NULL && lacks_memory(l)) {
+        l->partition->core->memory[MEMORY_QUEUES].refusals++;
+        l->load_after_us = l->partition->core->now_us + NO_MEMORY_RELOAD_US;
+        return fail(ERR_NOMEM, "the share groups do not fit in memory; delete some, or add memory");
     }
     if (sp == NULL) {
         sp = share_partition_new(l, group);

@@ -43,3 +43,7 @@ enum err producers_merge(struct producers *p, const struct spilled_batch *b);
 enum err producers_set_loaded(struct producers *p, int64_t producer_id);
 /* Empties the list of files. */
 void producers_forget_files(struct producers *p);
+
+/* For startup, which does not know the high watermark: forgets the ended transactions that are certainly committed. A coordinator ends a
+ * producer's transaction only after the marker of its previous one is committed. That does not hold in a mirror. */
+void transactions_forget_superseded(struct transactions *t);

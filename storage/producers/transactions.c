@@ -27,9 +27,10 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "protocol/wire.h"
+#include "storage/producers/spill.h"
 
 enum { HEAD_BYTES = 28, OPEN_BYTES = 16, ENDED_BYTES = 33, ABORTED_BYTES = 32 };
-enum { ABORTED_BYTES_MAX = 1 << 30 };
+enum { ABORTED_BYTES_MAX = 1 << 30, SUPERSEDED_SEARCH_MAX = 256 };
 
 #define NONE_OPEN INT64_MAX
 
@@ -357,6 +358,20 @@ void transactions_forget_ended(struct transactions *t, int64_t end)
         list_remove(&t->ended, &one->link);
         t->open_after = one->open_after;
         mem_free(one);
+    }
+}
+
+void transactions_forget_superseded(struct transactions *t)
+{
+    const struct transaction *last = last_of(&t->ended);
+    struct list_link *link = last == NULL ? &t->ended.head : last->link.prev;
+
+    for (int i = 0; last != NULL && i < SUPERSEDED_SEARCH_MAX && link != &t->ended.head;
+         i++, link = link->prev) {
+        if (at(link)->producer_id == last->producer_id) {
+            transactions_forget_ended(t, at(link)->last_offset + 1);
+            return;
+        }
     }
 }
 

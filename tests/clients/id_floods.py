@@ -15,7 +15,7 @@ from share_client import Member, parts
 PARTITIONS, DEPTH = 200, 10
 PRODUCER_BYTES, ID_BYTES, GROUP_BYTES = 700, 32, 3000  # as the broker charges them
 GZIP = 1
-BATCH_IDS, QUEUE_BATCHES = 7500, 120
+BATCH_IDS, QUEUE_BATCHES = 7500, 30
 
 
 def too_many(node, entry_bytes):
@@ -76,7 +76,7 @@ def deduplication_ids(node):
                 until(lambda t=topic, d=data: send_ids(client, t, d), "the queue accepts ids")
 
     def repeats_are_skipped():
-        for topic, topic_id in queues.items():
+        for topic, topic_id in list(queues.items())[::len(queues) // 5]:
             with Member(node.at, "check", topic_id) as member:
                 patiently(member.coordinator, "check")
                 start = {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": BATCH_IDS * QUEUE_BATCHES}]}

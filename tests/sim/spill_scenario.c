@@ -353,6 +353,32 @@ SCENARIO(spilled_producers_stay_fenced_and_what_cannot_spill_is_refused, SIM_FEW
     storage_host_free(s->host);
 }
 
+SCENARIO(aborted_transactions_that_do_not_fit_keep_only_their_log_offline, SIM_FEW_SEEDS)
+{
+    enum { ABORTS = 600 };
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+
+    s->host->logs_may_fail = true;
+    for (int i = 0; i < ABORTS; i++) {
+        append(s, 0, i, BATCH_TRANSACTIONAL);
+        abort_transaction(s, 0, 0);
+        if (i == ABORTS / 6) { /* fits only if startup frees the ended transactions */
+            storage_settle(s->host);
+            restart(s);
+            SCENARIO_CHECK(plog_is_known(log_of(s)), "the log is offline too early");
+        }
+    }
+    storage_settle(s->host);
+    restart(s);
+    SCENARIO_CHECK(!plog_is_known(log_of(s)) && plog_state(s->host->logs[1].log) == OK,
+                   "the wrong log is offline");
+    storage_settle(s->host);
+    squeeze_limit_set(&s->budget, MEMORY_PRODUCERS, 1 << 20);
+    restart(s);
+    SCENARIO_CHECK(plog_end(log_of(s)) == 2LL * ABORTS, "records are lost");
+    storage_host_free(s->host);
+}
+
 SCENARIO(spilled_producers_bound_the_checkpoint_of_a_log, SIM_FEW_SEEDS)
 {
     struct stage *s = stage_new(run, 1 << 30);

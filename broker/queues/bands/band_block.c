@@ -194,14 +194,16 @@ static enum err take_due_times(struct wire_reader *r, struct band_summary *s, st
 
 static enum err take_ids(struct wire_reader *r, struct band_detail *d)
 {
-    while (wire_left(r) >= ID_BYTES) {
-        struct band_id id;
+    const struct bytes all = wire_bytes(r, wire_left(r));
 
-        id.hash[0] = wire_u64(r);
-        id.hash[1] = wire_u64(r);
-        id.timestamp_ms = wire_i64(r);
+    TRY(buf_reserve(&d->ids, all.len / ID_BYTES * sizeof(struct band_id)));
+    for (size_t i = 0; i + ID_BYTES <= all.len; i += ID_BYTES) {
+        const struct band_id id = {{wire_load_u64(all.at + i), wire_load_u64(all.at + i + 8)},
+                                   (int64_t)wire_load_u64(all.at + i + 16)};
+
         TRY(id.timestamp_ms < 0 ? corrupt() : OK);
-        TRY(buf_add(&d->ids, (struct bytes){(const uint8_t *)&id, sizeof(id)}));
+        memcpy(d->ids.at + d->ids.len, &id, sizeof(id));
+        d->ids.len += sizeof(id);
     }
     return OK;
 }
