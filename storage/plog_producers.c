@@ -515,7 +515,6 @@ static enum err spill_blocking(struct plog *l, bool is_last)
     if (count < (is_last ? FEW_PRODUCERS : l->spill.count_at_open + OPEN_STEP_PRODUCERS)) {
         return OK;
     }
-    spill_count(l);
     if (is_above(s, SPILL_PERCENT) || count > 2 * (size_t)PRODUCERS_PER_LOG_MAX ||
         (is_scratch(s) && count > SCRATCH_PRODUCERS_MAX)) {
         plog_dir(l, dir);
@@ -547,6 +546,7 @@ static bool cannot_fit(const struct plog *l)
 
 enum err spill_at_open(struct plog *l, bool is_last)
 {
+    spill_count(l);
     if (is_above(l->store, SPILL_PERCENT) && plog_mirror(l, NULL).mode == MIRROR_LOG_NEVER) {
         transactions_forget_superseded(producers_transactions(l->producers));
     }

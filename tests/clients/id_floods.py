@@ -63,6 +63,12 @@ def send_ids(client, topic, data):
         return None
 
 
+def skip_flood(member, topic):
+    start = {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": BATCH_IDS * QUEUE_BATCHES}]}
+    response = accept(member.call("alter_share_group_offsets", 0, group_id=member.group, topics=[start]), "reset")
+    accept(response["responses"][0]["partitions"][0], "reset")
+
+
 def deduplication_ids(node):
     now = int(time.time() * 1000)
     records = b"".join(record(i, headers=[(b"weir-id", b"@@@@%04d" % i)]) for i in range(BATCH_IDS))
@@ -79,8 +85,7 @@ def deduplication_ids(node):
         for topic, topic_id in list(queues.items())[::len(queues) // 5]:
             with Member(node.at, "check", topic_id) as member:
                 patiently(member.coordinator, "check")
-                start = {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": BATCH_IDS * QUEUE_BATCHES}]}
-                patiently(lambda s=start: accept(member.call("alter_share_group_offsets", 0, group_id="check", topics=[s]), "reset"))
+                patiently(skip_flood, member, topic)
                 for data in (batches[0], batches[-1], batch(records=record(headers=[(b"weir-id", b"new")]), first_time=now)):
                     last = until(lambda t=topic, d=data: send_ids(member, t, d), "the queue accepts ids")
                 assert member.acquire({0: []}) == [(0, last["base_offset"], 1)]

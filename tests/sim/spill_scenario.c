@@ -10,6 +10,7 @@
 #include "tests/sim/sim_storage.h"
 #include "tests/sim/squeeze.h"
 
+enum { LOG = 1 }; /* the host's first log is the metadata log */
 enum { PRODUCERS = 150, BATCHES_MAX = 24000, LIMIT_BYTES = 16 << 10, TRIES_MAX = 20000 };
 
 struct stage {
@@ -22,7 +23,7 @@ struct stage {
 
 static struct plog *log_of(const struct stage *s)
 {
-    return s->host->logs[0].log;
+    return s->host->logs[LOG].log;
 }
 
 static int below(const struct stage *s, int limit)
@@ -37,8 +38,8 @@ static struct stage *stage_new(struct scenario_run *run, size_t limit_bytes)
     s->run = run;
     s->host = storage_host_new(run->sim, sim_node_add(run->sim, "10.0.0.1"));
     s->host->accounts = s->accounts;
-    s->host->logs[0].damaged = true; /* the host's model does not follow this log */
-    s->host->logs[0].settings.segment_bytes = (int64_t)limit_bytes;
+    s->host->logs[LOG].damaged = true; /* the host's model does not follow this log */
+    s->host->logs[LOG].settings.segment_bytes = (int64_t)limit_bytes;
     squeeze_limit_set(&s->budget, MEMORY_PRODUCERS, limit_bytes);
     memory_account_open(&s->accounts[MEMORY_PRODUCERS], &s->budget, MEMORY_PRODUCERS);
     SCENARIO_CHECK(storage_start(s->host, 1) == OK, "startup: %s", err_crumb());
@@ -186,7 +187,7 @@ static void check_all(const struct stage *s)
 /* The host otherwise checks that a log's end never goes back. */
 static void forget_end(const struct stage *s)
 {
-    s->host->logs[0].model.acked = s->host->logs[0].model.written = 0;
+    s->host->logs[LOG].model.acked = s->host->logs[LOG].model.written = 0;
 }
 
 static void restart(const struct stage *s)
@@ -370,7 +371,7 @@ SCENARIO(aborted_transactions_that_do_not_fit_keep_only_their_log_offline, SIM_F
     }
     storage_settle(s->host);
     restart(s);
-    SCENARIO_CHECK(!plog_is_known(log_of(s)) && plog_state(s->host->logs[1].log) == OK,
+    SCENARIO_CHECK(!plog_is_known(log_of(s)) && plog_state(s->host->logs[LOG + 1].log) == OK,
                    "the wrong log is offline");
     storage_settle(s->host);
     squeeze_limit_set(&s->budget, MEMORY_PRODUCERS, 1 << 20);
