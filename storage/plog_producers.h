@@ -49,7 +49,7 @@ void spill_count(struct plog *l);
 /* True if the log's appends must wait for spills. */
 bool spill_holds_back(const struct plog *l);
 /* Blocks. Call after each batch that startup scans, and with `is_last` at the end. Returns ERR_NOSPACE if neither memory nor the disk has
- * room. */
+ * room, and ERR_IO if what cannot be spilled does not fit. */
 enum err spill_at_open(struct plog *l, bool is_last);
 /* The log is being freed, or its store is. */
 void spill_detach(struct plog *l);

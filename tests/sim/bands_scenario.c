@@ -122,6 +122,22 @@ SCENARIO(bands_find_duplicates_of_spilled_ids, SIM_FEW_SEEDS)
     bands_stage_end(&s);
 }
 
+SCENARIO(bands_remember_ids_across_restarts, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    s.has_short_segments = true;
+    bands_stage_begin(&s, DEDUP);
+    for (int i = 0; i < 20; i++) {
+        bands_stage_run_for(&s, SECOND_US / 4);
+        restart(&s, 0);
+    }
+    s.takes = true;
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
+}
+
 SCENARIO(bands_free_expired_ids_and_do_not_load_them, SIM_FEW_SEEDS)
 {
     struct bands_stage s = stage_of(run, 1);
