@@ -4,13 +4,15 @@
  * DOUBT    When a process leaves the list, each core sends its own heartbeats, and counts PEER_DOUBT_BEATS as missed already. So every
  *          core notices a dead node as early as core 0 does, and a fault of core 0's connection alone closes no other connection.
  * PINGS    A ping is a message from core 0 that carries the list. A core is stuck if it has not taken a ping for a whole tick. Each
- *          tick pings the cores that are awake or have an old list, and one more core in turn.
+ *          tick pings the cores that are awake or have an old list. A sleeping core is pinged every ROUND_TICKS_MAX ticks.
  * OWNER    A ping belongs to core 0, except while is_pending is set.
  * ERRORS   Without memory for the pings, the other cores keep their empty lists and send their own heartbeats.
  */
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/peers/peers_internal.h"
+
+enum { ROUND_TICKS_MAX = 8 };
 
 struct peer_ping {
     struct message message;
@@ -138,9 +140,11 @@ void peer_monitor_tick(struct peers *p)
         }
     }
     peer_monitor_review(p);
-    p->last_pinged = p->last_pinged + 1 < cores ? p->last_pinged + 1 : 1;
+    int round_ticks = MAX(MIN(cores - 1, (int)ROUND_TICKS_MAX), 1);
+
+    p->ping_turn = (p->ping_turn + 1) % round_ticks;
     for (int i = 1; p->pings != NULL && i < cores; i++) {
-        if (i == p->last_pinged || mailbox_is_awake(node_core(n, i))) {
+        if (i % round_ticks == p->ping_turn || mailbox_is_awake(node_core(n, i))) {
             send_ping(p, i, false);
         }
     }

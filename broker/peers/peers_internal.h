@@ -172,7 +172,7 @@ struct peers {
     uint64_t image_us; /* core->image_us at the last tick */
     struct peer_vouched vouched;
     struct peer_ping *pings; /* core 0: one for each core; NULL until needed */
-    int last_pinged;         /* core 0: the core whose turn it was to be pinged even if it sleeps */
+    int ping_turn;           /* core 0: selects the sleeping cores that a tick pings */
     bool has_stuck_core;     /* core 0 */
     size_t inbound_count_max;
     uint64_t lost_us;        /* when a node last died; 0: never */

@@ -31,9 +31,15 @@ int core_of_partition(const struct node *n, const struct uuid *topic_id, int32_t
     return (int)((uint32_t)partition % (uint32_t)n->core_count);
 }
 
+static void skip_chore(struct timer *t)
+{
+    (void)t;
+}
+
 void core_chore_add(struct core *c, struct core_chore *chore)
 {
     chore->core = c;
+    chore->timer.fire = skip_chore;
 }
 
 void core_chore_wake(struct core_chore *chore)

@@ -46,6 +46,7 @@ static void greet(struct env *env, int socket, uint8_t how)
                            .channel = how & 1,
                            .core = 1,
                            .core_count = 3,
+                           .flags = (how & 4) != 0 ? PEER_RICH_BEATS : 0,
                            .frame_bytes_max = 1 << 20,
                            .cluster_id = (how & 2) != 0 ? BYTES("") : BYTES("stage")};
 
@@ -58,7 +59,9 @@ static void send_frame(struct env *env, int socket, struct bytes items, uint32_t
     uint8_t head[PEER_FRAME_HEAD_BYTES];
     struct peer_frame f = {.version = PEER_FRAME_VERSION,
                            .channel = how & 1,
-                           .kind = items.len == 0 ? PEER_FRAME_BEAT : PEER_FRAME_MESSAGES,
+                           .kind = items.len <= ((how & 4) != 0 ? (size_t)PEER_BEAT_BYTES : 0)
+                                       ? PEER_FRAME_BEAT
+                                       : PEER_FRAME_MESSAGES,
                            .sequence = sequence,
                            .length = (uint32_t)items.len,
                            .crc = crc32c(0, items)};
@@ -76,6 +79,7 @@ static void check_nothing_left(const struct peers_stage *s)
                list_empty(&p->inbound_admitted));
         ASSERT(list_empty(&p->loads) && list_empty(&p->requests) && p->load_bytes == 0);
     }
+    ASSERT(s->nodes[0].node->peer_granted_bytes == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -252,12 +252,39 @@ SCENARIO(a_follower_that_was_down_receives_each_byte_once, SIM_FEW_SEEDS)
     load_end(&l);
 }
 
-/* ---- large clusters ---- */
-
 static bool is_caught_up(void *load)
 {
     return has_caught_up(load);
 }
+
+SCENARIO(a_follower_without_memory_for_a_backlog_catches_up, SIM_FEW_SEEDS)
+{
+    struct memory_account filler;
+    struct load l;
+    uint64_t refusals = 0;
+
+    load_begin(&l, run);
+    struct node *n = l.stage.brokers[SLOW].node;
+
+    memory_account_open(&filler, &n->memory, MEMORY_REPLICATION);
+    memory_charge(&filler, memory_budget_limit_max(&n->memory, MEMORY_REPLICATION));
+    slow_down_disk(&l);
+    produce_all(&l);
+    SCENARIO_CHECK(sim_run_until(run->sim, is_caught_up, &l, CATCH_UP_US),
+                   "the follower does not catch up");
+    for (int i = 0; i < n->core_count; i++) {
+        refusals += node_core(n, i)->memory[MEMORY_REPLICATION].refusals;
+    }
+    sim_note(run->sim, "%" PRIu64 " appends were refused", refusals);
+    SCENARIO_CHECK(received.memory_bytes <= filler.borrowed_bytes + 2 * REQUEST_BYTES,
+                   "replication has used %zu bytes too many",
+                   received.memory_bytes - filler.borrowed_bytes);
+    SCENARIO_CHECK(elections(&l) == l.elections_before, "there was an election");
+    memory_account_close(&filler);
+    script_client_end(l.client);
+}
+
+/* ---- large clusters ---- */
 
 SCENARIO(a_distant_follower_of_one_busy_partition_gets_100_mb_a_second, SIM_FEW_SEEDS)
 {

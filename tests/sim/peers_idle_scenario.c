@@ -98,7 +98,7 @@ static uint64_t turns_beside_core_0(const struct node *n)
 
 SCENARIO(idle_cores_sleep_and_stay_connected, SIM_FEW_SEEDS)
 {
-    enum { PING_TURNS_MAX = 30, CORE_TURNS_MAX = 3 }; /* per second; a wake-up takes two turns */
+    enum { CORE_TURNS_MAX = 6 }; /* per second; a wake-up takes two turns */
     struct peers_stage *s = begin(run, false);
     const struct node *n = s->nodes[1].node;
     uint64_t before = turns_beside_core_0(n);
@@ -110,8 +110,7 @@ SCENARIO(idle_cores_sleep_and_stay_connected, SIM_FEW_SEEDS)
     sim_run_for(s->sim, IDLE_SECONDS * US_PER_S);
     int turns = (int)((turns_beside_core_0(n) - before) / IDLE_SECONDS);
 
-    SCENARIO_CHECK(turns <= PING_TURNS_MAX + CORE_TURNS_MAX * node_core_count(n),
-                   "%d turns a second", turns);
+    SCENARIO_CHECK(turns <= CORE_TURNS_MAX * node_core_count(n), "%d turns a second", turns);
     SCENARIO_CHECK(losses == 0 && log_lines == 0, "%d losses, %d log lines", losses, log_lines);
     end(s);
 }
