@@ -48,6 +48,7 @@ struct batch_record_check {
     /* ERR_MALFORMED rejects the record with `message`. Any other error ends the validation without a verdict. */
     enum err (*check)(struct batch_record_check *c, const struct record *record);
     struct bytes message; /* valid until the next call */
+    int32_t index;        /* during a call: the position of the record in its batch */
     /* A record without headers passes without a call if its key and value are each null, BATCH_UNCHECKED, or begin with this schema
      * id (protocol/registry/wire_format.h). check() may change them. */
     int64_t key_id, value_id;

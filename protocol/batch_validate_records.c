@@ -164,6 +164,8 @@ static inline bool has_id(struct bytes field, int64_t id)
 static bool call_record_check(struct batch_check *c, const struct record *record)
 {
     struct batch_record_check *check = c->in->record_check;
+
+    check->index = c->index;
     enum err e = check->check(check, record);
 
     if (e != ERR_MALFORMED) {

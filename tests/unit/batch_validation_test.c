@@ -306,3 +306,47 @@ TEST(a_node_can_end_while_batches_wait)
         trio_free(&t);
     }
 }
+
+struct named_job {
+    struct validation_job job;
+    char name, *order;
+    int turns;
+};
+
+static void run_turn(struct validation_job *job, struct validation_workspace *w)
+{
+    struct named_job *j = CONTAINER_OF(job, struct named_job, job);
+
+    (void)w;
+    j->order[strlen(j->order)] = j->name;
+    job->needs_turn = --j->turns > 0;
+}
+
+static void check_finished(struct validation_job *job)
+{
+    CHECK_EQ(CONTAINER_OF(job, struct named_job, job)->turns, 0);
+}
+
+TEST(connections_take_turns_however_many_jobs_they_have)
+{
+    const struct env_address clients[] = {{"10.0.0.9", 1}, {"10.0.0.9", 2}};
+    struct trio t = {.seed = 1, .count = 1, .arena = arena};
+    struct named_job jobs[5];
+    char order[16] = "";
+
+    trio_start(&t);
+    struct core *c = trio_enter(&t, 0, 0);
+
+    for (int i = 0; i < 5; i++) {
+        jobs[i] =
+            (struct named_job){{.run = run_turn, .done = check_finished, .client = &clients[i / 3]},
+                               "abcxy"[i],
+                               order,
+                               i == 0 ? 3 : 1};
+        validation_job_submit(validation_core_of(c), &jobs[i].job);
+    }
+    trio_leave(c);
+    sim_run_for(t.sim, SECOND_US);
+    CHECK_SAYS(strcmp(order, "axayabc") == 0, "%s", order);
+    trio_free(&t);
+}

@@ -258,3 +258,19 @@ TEST(json_validation_survives_a_lack_of_memory)
 
     check_without_memory(validate_checked, &c);
 }
+
+/* Running each alternative's pattern would exceed the limit on steps. */
+TEST(alternatives_check_their_constants_before_their_patterns)
+{
+    const char *const alternatives[] = {
+        "{'properties':{'a':{'pattern':'a[ab]*$'},'z':{'const':@}}},",
+        "{'allOf':[{'properties':{'a':{'pattern':'a[ab]*$'}}},{'properties':{'z':{'enum':[@]}}}]}"
+        ","};
+
+    for (size_t i = 0; i < COUNT_OF(alternatives); i++) {
+        const char *schema = repeated(arena, "{'oneOf':[", alternatives[i], 3000, "false]}");
+
+        CHECK_OK(validate(arena, schema, repeated(arena, "{'a':'", "ab", 20000, "','z':7}")));
+        check_failure(validate(arena, schema, "{'a':'c','z':7}"), ERR_MALFORMED, "pattern");
+    }
+}

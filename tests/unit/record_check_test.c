@@ -17,6 +17,9 @@ struct stage {
     int64_t work; /* 0: as in a job */
     uint64_t deadline_us;
     size_t record_bytes_max;
+    uint64_t tick_us; /* how far each reading moves the clock */
+    _Atomic bool others_wait;
+    int32_t first_record;
     uint64_t failing_allocation; /* becomes 0 once it is reached */
     struct batch_verdict verdict;
     struct record_check_result result;
@@ -55,15 +58,21 @@ static void put(struct stage *s, struct test_schema schema)
     apply(s, changes[1]);
 }
 
-static uint64_t time_zero(struct env *e)
+struct ticking_env {
+    struct env env;
+    uint64_t now_us, tick_us;
+};
+
+static uint64_t tick(struct env *e)
 {
-    (void)e;
-    return 0;
+    struct ticking_env *t = CONTAINER_OF(e, struct ticking_env, env);
+
+    return t->now_us += t->tick_us;
 }
 
 static enum err run(struct stage *s, const struct batch_builder_record *records, int32_t count)
 {
-    struct env env = {&(struct env_vtable){.now_us = time_zero}};
+    struct ticking_env env = {.env = {&(struct env_vtable){.now_us = tick}}, .tick_us = s->tick_us};
     struct batch_builder_options options = batch_builder_options_default();
     struct record_check check;
     struct arena scratch;
@@ -78,7 +87,9 @@ static enum err run(struct stage *s, const struct batch_builder_record *records,
                                                      .scratch = &scratch,
                                                      .record_bytes_max = s->record_bytes_max,
                                                      .work = s->work,
-                                                     .env = s->work == 0 ? &env : NULL,
+                                                     .env = s->work == 0 ? &env.env : NULL,
+                                                     .others_wait = &s->others_wait,
+                                                     .first_record = s->first_record,
                                                      .deadline_us = s->deadline_us});
     struct batch_submission in = {.records = batch_of(s->arena, records, count, options),
                                   .produce_version = 13,
@@ -310,6 +321,68 @@ TEST(a_full_cache_drops_schemas_in_the_middle_of_a_batch)
     put(&s, (struct test_schema){"t-value", 3, SCHEMA_TYPE_AVRO, "\"null\"", NULL});
     CHECK_OK(run(&s, records, COUNT_OF(records)));
     CHECK(s.verdict.error == KAFKA_NONE && s.cache.parses == 4 && s.cache.entries.len == 2);
+    stage_free(&s);
+}
+
+TEST(a_batch_parses_each_schema_once_and_a_check_of_ids_keeps_only_names)
+{
+    enum { TYPES = 20, RECORDS = 100 };
+    struct stage s =
+        stage_of(arena, (struct validation_settings){
+                            .values = true, .data = true, .value_strategy = SUBJECT_BY_RECORD});
+    struct batch_builder_record *records = ARENA_ARRAY(arena, struct batch_builder_record, RECORDS);
+
+    for (int32_t id = 1; id <= TYPES; id++) {
+        const char *name = (const char *)arena_format(arena, "R%d", id).at;
+        struct bytes text = arena_format(
+            arena, "{\"type\":\"record\",\"name\":\"%s\",\"fields\":[],\"doc\":\"%50000d\"}", name,
+            0);
+
+        put(&s, (struct test_schema){name, id, SCHEMA_TYPE_AVRO, (const char *)text.at, NULL});
+    }
+    for (int i = 0; i < RECORDS; i++) {
+        records[i].value =
+            arena_copy(arena, (struct bytes){(uint8_t[]){0, 0, 0, 0, (uint8_t)(1 + i % TYPES)},
+                                             WIRE_FORMAT_ID_BYTES});
+    }
+    s.cache.bytes_max = 200 << 10;
+    s.cache.batch_bytes_max = MEMORY_BYTES;
+    for (int round = 0; round < 3; round++) {
+        CHECK_OK(run(&s, records, RECORDS));
+        schema_cache_trim(&s.cache);
+        CHECK(s.verdict.error == KAFKA_NONE && (round > 0 || s.cache.entries.len < TYPES));
+        CHECK_EQ(s.cache.parses, round == 0 ? TYPES : 2 * TYPES);
+        s.settings.data = false;
+    }
+    stage_free(&s);
+}
+
+TEST(turns_skip_no_record)
+{
+    enum { RECORDS = 100 };
+    struct stage s = stage_of(arena, (struct validation_settings){.values = true, .data = true});
+    struct batch_builder_record *records = ARENA_ARRAY(arena, struct batch_builder_record, RECORDS);
+    int turns = 0;
+
+    put(&s, (struct test_schema){"t-value", 1, SCHEMA_TYPE_JSON, "{\"type\":\"integer\"}", NULL});
+    s.tick_us = 2000;
+    s.deadline_us = UINT64_MAX;
+    s.others_wait = true;
+    for (int wrong = 0; wrong <= RECORDS; wrong++) {
+        for (int i = 0; i < RECORDS; i++) {
+            records[i].value = i == wrong ? WITH_ID("\1", "[]") : WITH_ID("\1", "1");
+        }
+        s.codec = wrong % 2 == 0 ? CODEC_NONE : CODEC_LZ4;
+        for (s.first_record = 0, turns = 1; run(&s, records, RECORDS) != OK; turns++) {
+            CHECK(s.result.stopped == ERR_AGAIN && s.result.next_record > s.first_record);
+            s.first_record = s.result.next_record;
+        }
+        CHECK_EQ(s.verdict.error == KAFKA_NONE ? RECORDS : s.verdict.record_errors[0].index, wrong);
+    }
+    CHECK(turns > 3);
+    s.first_record = 0;
+    s.others_wait = false;
+    CHECK_OK(run(&s, records, RECORDS));
     stage_free(&s);
 }
 

@@ -17,7 +17,6 @@ enum {
     WAIT_US_MIN = 5 * US_PER_S, /* for requests with a shorter timeout */
     WAIT_US_MAX = 30 * US_PER_S,
     SYNC_US = 5 * US_PER_S,
-    JOB_US = 10 * US_PER_S,
 };
 
 static const char no_memory[] =
@@ -93,19 +92,25 @@ static bool validate_on_core(struct validation_core *vc, struct batch_validation
     vc->work_left = validate(
         v, &vc->inline_work, (struct record_check_options){.view = view_of(c->image), .work = work},
         (struct batch_submission){.compression = c->compression, .arena = v->rq->arena});
+    c->stats.schema_parses += vc->inline_work.cache.parses;
+    vc->inline_work.cache.parses = 0;
+    schema_cache_trim(&vc->inline_work.cache);
     return v->result.stopped != ERR_AGAIN;
 }
 
 static void validate_in_job(struct validation_job *job, struct validation_workspace *w)
 {
     struct batch_validation *v = CONTAINER_OF(job, struct batch_validation, job);
-    const struct record_check_options options = {
-        .view = view_of(v->image),
-        .env = w->env,
-        .deadline_us = MIN(v->deadline_us, env_now_us(w->env) + JOB_US)};
+    const struct record_check_options options = {.view = view_of(v->image),
+                                                 .env = w->env,
+                                                 .deadline_us = v->deadline_us,
+                                                 .others_wait = &w->others_wait,
+                                                 .first_record =
+                                                     job->needs_turn ? v->result.next_record : 0};
 
     (void)validate(v, w, options,
                    (struct batch_submission){.compression = w->compression, .arena = &w->results});
+    job->needs_turn = v->result.stopped == ERR_AGAIN;
 }
 
 /* Moves a job's verdict to the request's arena. */
@@ -168,7 +173,8 @@ static bool attempt(struct batch_validation *v)
     if (!validate_on_core(c->validation, v)) {
         hold_newest_image(v);
         v->state = BATCH_VALIDATION_IN_JOB;
-        v->job = (struct validation_job){.run = validate_in_job, .done = job_done};
+        v->job = (struct validation_job){
+            .run = validate_in_job, .done = job_done, .client = &v->rq->caller.peer};
         validation_job_submit(c->validation, &v->job);
         return false;
     }

@@ -2,6 +2,9 @@
  *
  * The store is consulted once per schema and batch. JSON Schemas are never parsed or run on a core, because patterns and
  * alternatives can take a thousand times longer per byte than Avro.
+ *
+ * TURNS  A job keeps nothing between its turns but a position. Each turn reads the batch from its start and skips the accepted records.
+ *        A batch with a rejected record gets no further turn: it is refused with the errors found so far.
  */
 #include "broker/registry/validation/record_check.h"
 
@@ -9,6 +12,7 @@
 #include "broker/registry/validation/subject_name.h"
 #include "protocol/registry/avro/avro.h"
 #include "protocol/registry/protobuf/protobuf.h"
+#include "protocol/registry/schema_resolve.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,6 +23,10 @@ enum {
     ACCESS_WORK = 32, /* for each subject of a schema */
     PARSE_WORK = 64 << 10,
     WORK_PER_CLOCK_READ = 8 << 10,
+    JSON_RECORD_WORK = 2 << 10, /* even a tiny value can take milliseconds */
+    TURN_US = 5 * 1000,
+    TURN_PER_SKIP =
+        3, /* a turn checks records at least this many times as long as it has skipped them */
     QUOTED_BYTES_MAX = 300, /* of a subject in a message */
 };
 
@@ -47,8 +55,12 @@ static enum err refill(struct record_check *c)
     if (c->options.env == NULL) {
         return stop(c, ERR_AGAIN);
     }
+    uint64_t now_us = env_now_us(c->options.env);
+
     c->options.work = WORK_PER_CLOCK_READ;
-    return env_now_us(c->options.env) < c->options.deadline_us ? OK : stop(c, ERR_LIMIT);
+    c->is_turn_over =
+        now_us >= c->turn_end_us && c->options.others_wait != NULL && *c->options.others_wait;
+    return now_us < c->options.deadline_us ? OK : stop(c, ERR_LIMIT);
 }
 
 static inline enum err spend(struct record_check *c, size_t work)
@@ -169,9 +181,9 @@ static bool find_anywhere(const struct schema_store *store, const struct wire_fi
     return equals.first < equals.end;
 }
 
-/* Puts the parsed schema into the field's slot. */
+/* Puts the parsed schema into the field's slot. If `name` is not NULL, gets only the record name instead. */
 static enum err load(struct record_check *c, const struct field *f,
-                     const struct stored_schema *stored)
+                     const struct stored_schema *stored, struct bytes *name)
 {
     struct record_check_options *o = &c->options;
     bool is_in_job = o->env != NULL;
@@ -180,8 +192,10 @@ static enum err load(struct record_check *c, const struct field *f,
     if (!is_in_job && stored->type == SCHEMA_TYPE_JSON) {
         return stop(c, ERR_AGAIN);
     }
-    enum err e = schema_cache_get(o->cache, o->view, stored, is_in_job || o->work >= PARSE_WORK,
-                                  &f->slot->parsed);
+    bool may_parse = is_in_job || o->work >= PARSE_WORK;
+    enum err e = name != NULL
+                     ? schema_cache_name(o->cache, o->view, stored, may_parse, name)
+                     : schema_cache_get(o->cache, o->view, stored, may_parse, &f->slot->parsed);
 
     o->work -= o->cache->parses == parses ? 0 : PARSE_WORK;
     f->slot->id = stored->id;
@@ -211,21 +225,28 @@ static struct bytes choose_message(const struct record_check *c, const struct fi
     return count > 0 ? names[0] : BYTES_NULL;
 }
 
-static enum err read_record_name(struct record_check *c, const struct field *f, struct bytes *out)
+static enum err read_record_name(struct record_check *c, const struct field *f,
+                                 const struct stored_schema *stored, struct bytes *out)
 {
-    const struct schema *s = f->slot->parsed;
+    const struct schema_format *format =
+        schema_format_named(bytes_of(schema_type_name(stored->type)));
+    bool needs_schema = c->options.settings->data || format == &protobuf_format;
     struct bytes payload;
-    enum err e = wire_format_payload(&f->wire, s->format, c->options.scratch, &payload);
+
+    TRY(load(c, f, stored, needs_schema ? NULL : out));
+    enum err e = wire_format_payload(&f->wire, format, c->options.scratch, &payload);
 
     if (e != OK) {
         return reject_for(c, f, e);
     }
-    *out = s->format == &protobuf_format ? choose_message(c, f, payload)
-                                         : s->format->record_name(s, payload);
+    if (needs_schema) {
+        *out = format == &protobuf_format ? choose_message(c, f, payload)
+                                          : format->record_name(f->slot->parsed, payload);
+    }
     if (out->len == 0) {
         return reject_for(c, f,
                           fail(ERR_UNSUPPORTED, "%s, which the subject name strategy needs",
-                               s->format == &protobuf_format
+                               format == &protobuf_format
                                    ? "the message indexes do not name a message"
                                    : "the schema has no record name or title"));
     }
@@ -247,8 +268,7 @@ static enum err look_up(struct record_check *c, const struct field *f)
         if (!find_anywhere(store, &f->wire, &named)) {
             return reject_unregistered(c, f, BYTES_NULL);
         }
-        TRY(load(c, f, &named));
-        TRY(read_record_name(c, f, &name));
+        TRY(read_record_name(c, f, &named, &name));
     }
     struct bytes alias = subject_name(o->topic, o->settings, f->is_key, name, o->scratch);
     struct bytes subject =
@@ -267,7 +287,7 @@ static enum err look_up(struct record_check *c, const struct field *f)
             c, f, schema_access_to_subject(o->rq, o->topic, subject) ? subject : alias);
     }
     if (o->settings->data) {
-        TRY(load(c, f, &stored));
+        TRY(load(c, f, &stored, NULL));
         f->slot->is_raw = wire_format_is_raw(f->slot->parsed);
     }
     f->slot->is_set = true;
@@ -319,6 +339,7 @@ static inline enum err check_data(struct record_check *c, const struct field *f)
         e = wire_format_payload(&f->wire, s->format, c->options.scratch, &payload);
     }
     if (e == OK && s->format != &avro_format) {
+        c->options.work -= s->format == &protobuf_format ? 0 : JSON_RECORD_WORK;
         e = s->format->can_validate(s);
     }
     e = e == OK ? s->format->validate(s, payload, c->options.scratch) : e;
@@ -359,14 +380,37 @@ static enum err check_record(struct batch_record_check *callback, const struct r
     return e;
 }
 
+static enum err check_record_in_turn(struct batch_record_check *callback,
+                                     const struct record *record)
+{
+    struct record_check *c = CONTAINER_OF(callback, struct record_check, callback);
+
+    if (callback->index < c->options.first_record) {
+        return OK;
+    }
+    if (c->is_turn_over) {
+        c->result.next_record = callback->index;
+        return c->result.rejected > 0 ? OK : stop(c, ERR_AGAIN);
+    }
+    if (c->turn_end_us == 0) {
+        uint64_t now_us = env_now_us(c->options.env);
+
+        c->turn_end_us = now_us + MAX((now_us - c->start_us) * TURN_PER_SKIP, (uint64_t)TURN_US);
+    }
+    return check_record(callback, record);
+}
+
 void record_check_init(struct record_check *c, const struct record_check_options *options)
 {
     c->callback = (struct batch_record_check){
-        .check = check_record,
+        .check = options->env == NULL ? check_record : check_record_in_turn,
         .key_id = options->settings->keys ? BATCH_NO_ID : BATCH_UNCHECKED,
         .value_id = options->settings->values ? BATCH_NO_ID : BATCH_UNCHECKED,
         .record_bytes_max = options->record_bytes_max};
     c->options = *options;
+    c->start_us = options->env == NULL ? 0 : env_now_us(options->env);
+    c->turn_end_us = 0;
+    c->is_turn_over = false;
     c->result = (struct record_check_result){0};
     for (size_t i = 0; i < RECORD_CHECK_SLOTS; i++) {
         c->accepted[0][i].is_set = false;

@@ -26,11 +26,15 @@ struct record_check_options {
     int64_t work;
     struct env *env;
     uint64_t deadline_us;
+    /* While this is true, a job also stops at the end of its turn. May be NULL. */
+    const _Atomic bool *others_wait;
+    int32_t first_record; /* earlier turns have accepted the records before this one */
 };
 
 struct record_check_result {
-    /* Why there is no verdict. ERR_AGAIN: this is too much work for a core. ERR_LIMIT: the deadline has passed. ERR_NOMEM. */
+    /* Why there is no verdict. ERR_AGAIN: this is too much work for a core, or for one turn. ERR_LIMIT: the deadline has passed. ERR_NOMEM. */
     enum err stopped;
+    int32_t next_record; /* the first_record of the next turn */
     int32_t rejected;
     int32_t unregistered;  /* rejected records whose schema is not registered under the subject */
     bool depends_on_store; /* a newer store might accept a rejected record */
@@ -52,6 +56,8 @@ struct record_check {
         uint64_t drops;             /* `parsed` is valid while the cache's `drops` has this value */
         const uint8_t *record_name; /* the accepted Protobuf message, or NULL */
     } accepted[2][RECORD_CHECK_SLOTS];
+    uint64_t start_us, turn_end_us; /* turn_end_us is 0 before the first record is checked */
+    bool is_turn_over;
     char message[RECORD_CHECK_MESSAGE_BYTES];
 };
 

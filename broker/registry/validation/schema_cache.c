@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "protocol/registry/schema_resolve.h"
 
+enum { ENTRIES_MIN = 2 }; /* for a key and a value */
+
 struct dependency {
     struct dependency *next;
     struct bytes subject;
@@ -24,9 +26,16 @@ struct entry {
     int64_t view_version; /* the last view that the entry was checked against */
     struct arena arena;
     struct dependency *dependencies;
-    const struct schema *schema; /* NULL: `err` and `reason` say why */
-    enum err err;
+    bool is_name; /* the entry has `name` instead of `schema` */
+    struct bytes name;
+    const struct schema *schema;
+    enum err err; /* of parsing, with its `reason` */
     struct bytes reason;
+};
+
+struct entry_key {
+    const struct stored_schema *stored;
+    bool is_name;
 };
 
 struct parsing {
@@ -106,7 +115,7 @@ static bool is_current(const struct entry *e, struct schema_view view)
             return false;
         }
     }
-    return e->schema != NULL;
+    return e->err == OK;
 }
 
 static void entry_free(struct entry *e)
@@ -124,9 +133,28 @@ static void drop(struct schema_cache *cache, struct entry *e)
     entry_free(e);
 }
 
+/* Moves the record name and the dependencies to a new arena, and frees the parsed schema. */
+static void keep_only_name(struct entry *e)
+{
+    struct arena parsed = e->arena;
+    const struct dependency *d = e->dependencies;
+
+    arena_init(&e->arena, parsed.bytes_max);
+    e->name = arena_copy(&e->arena, e->schema->format->record_name(e->schema, BYTES("")));
+    e->schema = NULL;
+    e->dependencies = NULL;
+    for (struct dependency *copy;
+         d != NULL && (copy = ARENA_NEW(&e->arena, struct dependency)) != NULL; d = d->next) {
+        *copy = (struct dependency){e->dependencies, arena_copy(&e->arena, d->subject), d->version,
+                                    d->guid};
+        e->dependencies = copy;
+    }
+    arena_deinit(&parsed);
+}
+
 /* Returns NULL if out of memory. */
 static struct entry *parse(const struct schema_cache *cache, struct schema_view view,
-                           const struct stored_schema *stored)
+                           const struct stored_schema *stored, bool is_name)
 {
     struct entry *e = mem_zalloc(1, sizeof(*e));
     struct parsing p = {view.store, e, cache->text_bytes_max};
@@ -146,7 +174,10 @@ static struct entry *parse(const struct schema_cache *cache, struct schema_view 
         e->schema = NULL;
         e->dependencies = NULL;
         e->reason = arena_copy(&e->arena, bytes_of(err_reason()));
+    } else if (is_name && !e->arena.exhausted) {
+        keep_only_name(e);
     }
+    e->is_name = is_name;
     e->id = stored->id;
     e->guid = stored->guid;
     e->context = arena_copy(&e->arena, stored->context);
@@ -160,19 +191,27 @@ static struct entry *parse(const struct schema_cache *cache, struct schema_view 
 static bool is_entry_of(const struct map_link *link, const void *key)
 {
     const struct entry *e = CONTAINER_OF(link, const struct entry, map_link);
-    const struct stored_schema *stored = key;
+    const struct entry_key *k = key;
+    const struct stored_schema *stored = k->stored;
 
-    return e->id == stored->id && uuid_equal(e->guid, stored->guid) &&
+    return e->is_name == k->is_name && e->id == stored->id && uuid_equal(e->guid, stored->guid) &&
            bytes_equal(e->context, stored->context);
 }
 
-enum err schema_cache_get(struct schema_cache *cache, struct schema_view view,
-                          const struct stored_schema *stored, bool may_parse,
-                          const struct schema **out)
+static void shrink(struct schema_cache *cache, size_t bytes_max)
 {
+    while (cache->bytes > bytes_max && cache->by_use.len > ENTRIES_MIN) {
+        drop(cache, CONTAINER_OF(list_first(&cache->by_use), struct entry, link));
+    }
+}
+
+static enum err get(struct schema_cache *cache, struct schema_view view, struct entry_key key,
+                    bool may_parse, const struct entry **out)
+{
+    const struct stored_schema *stored = key.stored;
     uint64_t hash =
         bytes_hash((struct bytes){stored->guid.at, sizeof(stored->guid.at)}, (uint32_t)stored->id);
-    struct map_link *link = map_find(&cache->entries, hash, is_entry_of, stored);
+    struct map_link *link = map_find(&cache->entries, hash, is_entry_of, &key);
     struct entry *e = link == NULL ? NULL : CONTAINER_OF(link, struct entry, map_link);
 
     if (e != NULL && !is_current(e, view)) {
@@ -185,22 +224,47 @@ enum err schema_cache_get(struct schema_cache *cache, struct schema_view view,
         return ERR_AGAIN;
     } else {
         cache->parses++;
-        e = parse(cache, view, stored);
+        e = parse(cache, view, stored, key.is_name);
         if (e == NULL) {
             return ERR_NOMEM;
         }
         map_add(&cache->entries, hash, &e->map_link);
         cache->bytes += sizeof(*e) + e->arena.bytes;
     }
-    while (cache->bytes > cache->bytes_max && cache->by_use.len > 1) {
-        drop(cache, CONTAINER_OF(list_first(&cache->by_use), struct entry, link));
-    }
     list_add_last(&cache->by_use, &e->link);
+    shrink(cache, cache->bytes_max + cache->batch_bytes_max);
     e->view_version = view.version;
-    *out = e->schema;
+    *out = e;
     return e->err == OK || e->err == ERR_AGAIN
                ? e->err
                : fail(ERR_UNSUPPORTED, "%.*s", BYTES_ARG(e->reason));
+}
+
+enum err schema_cache_get(struct schema_cache *cache, struct schema_view view,
+                          const struct stored_schema *stored, bool may_parse,
+                          const struct schema **out)
+{
+    const struct entry *e = NULL;
+
+    TRY(get(cache, view, (struct entry_key){stored, false}, may_parse, &e));
+    *out = e->schema;
+    return OK;
+}
+
+enum err schema_cache_name(struct schema_cache *cache, struct schema_view view,
+                           const struct stored_schema *stored, bool may_parse, struct bytes *out)
+{
+    const struct entry *e = NULL;
+
+    ASSERT(stored->type != SCHEMA_TYPE_PROTOBUF);
+    TRY(get(cache, view, (struct entry_key){stored, true}, may_parse, &e));
+    *out = e->name;
+    return OK;
+}
+
+void schema_cache_trim(struct schema_cache *cache)
+{
+    shrink(cache, cache->bytes_max);
 }
 
 void schema_cache_clear(struct schema_cache *cache)

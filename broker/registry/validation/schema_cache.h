@@ -20,6 +20,7 @@ struct schema_cache {
     /* Set by the owner; the rest starts as zero. */
     /* of all entries; the two newest, for a key and a value, stay even if they are larger */
     size_t bytes_max;
+    size_t batch_bytes_max; /* the cache may be this much larger until schema_cache_trim() */
     size_t entry_bytes_max; /* of one parsed schema with its references */
     size_t text_bytes_max;  /* of the texts that one call may parse */
 
@@ -36,4 +37,10 @@ struct schema_cache {
 enum err schema_cache_get(struct schema_cache *cache, struct schema_view view,
                           const struct stored_schema *stored, bool may_parse,
                           const struct schema **out);
+/* Returns the record name of an Avro or JSON schema, which is empty if it has none. Only the name is cached. The errors are those of
+ * schema_cache_get(). */
+enum err schema_cache_name(struct schema_cache *cache, struct schema_view view,
+                           const struct stored_schema *stored, bool may_parse, struct bytes *out);
+/* Shrinks the cache to bytes_max. Call it between batches. */
+void schema_cache_trim(struct schema_cache *cache);
 void schema_cache_clear(struct schema_cache *cache);

@@ -1,6 +1,7 @@
 /* broker/registry/validation/validation_core.h: a core's state for schema validation, and its helper thread.
  *
- * The core and the helper thread have a workspace each, so they share no cache. Jobs run one at a time, in order.
+ * The core and the helper thread have a workspace each, so they share no cache. Jobs run one at a time. Connections
+ * take turns, and the jobs of one connection run in order.
  */
 #pragma once
 
@@ -13,6 +14,7 @@ struct validation_workspace {
     size_t record_bytes_max; /* of one decompressed record */
     /* Only the helper thread's workspace has these. */
     struct env *env;
+    _Atomic bool others_wait; /* set by the core: the running job should end its turn */
     struct compression *compression;
     struct arena results; /* valid until the job's done() returns */
 };
@@ -21,7 +23,12 @@ struct validation_job {
     void (*run)(struct validation_job *job,
                 struct validation_workspace *w); /* on the helper thread */
     void (*done)(struct validation_job *job);    /* on the core */
+    const struct env_address *client;
+    bool needs_turn; /* set by run(): it is to be called again, instead of done() */
+
+    /* Private. */
     struct list_link link;
+    struct validation_job *next, *last; /* the client's later jobs; only the first job has `last` */
 };
 
 struct validation_core {
@@ -37,7 +44,8 @@ struct validation_core {
     /* Private. */
     struct validation_workspace job_work;
     struct env_lane *lane;
-    struct list jobs;
+    struct list jobs;        /* the first job of each client, beginning with the running one */
+    size_t unfinished_count; /* jobs that have had a turn and need another */
     struct validation_job *running;
     struct core_job core_job;
 };

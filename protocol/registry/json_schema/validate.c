@@ -12,7 +12,9 @@ enum {
     STEPS_PER_BYTE = 64,
     NESTING_MAX = 2 * SCHEMA_DATA_NESTING_MAX + 8, /* takes up to 200 KiB of stack */
     RESULTS_MAX = 1 << 16,
-    RESULT_STEPS_MIN = 64, /* a cheaper check is repeated instead of remembered */
+    CONSTANT_PROPERTIES_MAX = 256,
+    CONSTANT_DEPTH_MAX = 3, /* of the `$ref` and `allOf` in which constants are looked for */
+    RESULT_STEPS_MIN = 64,  /* a cheaper check is repeated instead of remembered */
 };
 
 struct result {
@@ -309,6 +311,52 @@ static int32_t closeness(const struct mismatch *m, const struct visit *at)
     return (keyword == KEYWORD_CONST || keyword == KEYWORD_ENUM) && below <= 1 ? 1 : 2 + below;
 }
 
+static bool check_constant_properties(struct validator *v, const struct visit *at,
+                                      const struct rule *rule)
+{
+    const uint64_t constants = UINT64_C(1) << KEYWORD_CONST | UINT64_C(1) << KEYWORD_ENUM;
+    bool ok = true;
+
+    for (int32_t i = 0; ok && i < MIN(rule->value->count, (int32_t)CONSTANT_PROPERTIES_MAX); i++) {
+        if ((rule->children[i]->keywords & constants) == 0) {
+            continue;
+        }
+        struct bytes name = rule->value->members[i].name;
+        struct visit inner = {at, rule->children[i], json_tree_find(at->value, name), at->depth + 1,
+                              NO_MARKS};
+
+        ok = spend_on_name(v, name) &&
+             (inner.value == NULL || inner.value->count > 0 || apply(v, &inner));
+    }
+    return ok;
+}
+
+/* Alternatives usually differ in a property with a constant, which is much cheaper to check than their patterns and formats. Returns
+ * false, with the mismatch, if such a property rules out `s`. */
+static bool check_constants(struct validator *v, const struct visit *at, const struct subschema *s,
+                            int depth)
+{
+    const struct rule *properties = json_schema_rule(s, KEYWORD_PROPERTIES);
+    const struct rule *reference = json_schema_rule(s, KEYWORD_REF),
+                      *all = json_schema_rule(s, KEYWORD_ALL_OF);
+    bool ok = properties == NULL || check_constant_properties(v, at, properties);
+
+    if (depth == CONSTANT_DEPTH_MAX) {
+        return ok;
+    }
+    for (int32_t i = 0; ok && all != NULL && i < all->value->count; i++) {
+        ok = validator_spend(v, 1) && check_constants(v, at, all->children[i], depth + 1);
+    }
+    return ok && (reference == NULL || check_constants(v, at, reference->children[0], depth + 1));
+}
+
+static bool try_alternative(struct validator *v, const struct visit *at, const struct subschema *s)
+{
+    bool may_look_ahead = at->value->kind == JSON_KIND_OBJECT && !v->schema->has_dynamic_references;
+
+    return (!may_look_ahead || check_constants(v, at, s, 0)) && try_here(v, at, s);
+}
+
 /* If none matches and one alternative is closer than all others, its mismatch is the one reported. */
 static bool check_alternatives(struct validator *v, const struct visit *at, const struct rule *rule)
 {
@@ -320,7 +368,7 @@ static bool check_alternatives(struct validator *v, const struct visit *at, cons
         enough = INT32_MAX; /* every alternative that matches evaluates something */
     }
     for (int32_t i = 0; i < rule->value->count && found < enough && v->err == OK; i++) {
-        if (try_here(v, at, rule->children[i])) {
+        if (try_alternative(v, at, rule->children[i])) {
             found++;
         } else if (closeness(&v->mismatch, at) >= best) {
             is_tied = closeness(&v->mismatch, at) == best;
