@@ -19,6 +19,9 @@ struct image_records {
     struct image_block block;
     struct image_tree *tree;
     _Atomic(void *) index;
+    _Atomic(struct image_block *) derived;
+    struct image_block
+        *earlier; /* the newest derived index that existed when this version was made; or NULL */
 };
 
 static const void *record_of(const struct image_block *b)
@@ -234,8 +237,13 @@ static void report_difference(void *context, const struct image_block *old,
 void image_records_changed(const struct image *old, const struct image *now,
                            enum image_record_set set, image_record_changed *fn, void *context)
 {
-    image_tree_differences(old == NULL ? NULL : tree_of(old, set), tree_of(now, set),
-                           &sets[set].order, report_difference,
+    image_records_changed_since(old == NULL ? NULL : tree_of(old, set), now, set, fn, context);
+}
+
+void image_records_changed_since(const struct image_tree *old, const struct image *now,
+                                 enum image_record_set set, image_record_changed *fn, void *context)
+{
+    image_tree_differences(old, tree_of(now, set), &sets[set].order, report_difference,
                            &(struct record_difference){fn, context});
 }
 
@@ -257,6 +265,35 @@ const void *image_record_index(const struct image *i, enum image_record_set set,
     }
     mem_free(built);
     return index;
+}
+
+const struct image_block *image_record_derived_index(const struct image *i,
+                                                     enum image_record_set set,
+                                                     image_index_deriver *derive)
+{
+    struct image_records *r = image_records_of(i, set);
+
+    if (r == NULL || r->tree == NULL) {
+        return NULL;
+    }
+    struct image_block *index = atomic_load_explicit(&r->derived, memory_order_acquire);
+    struct image_block *built = index == NULL ? derive(i, r->earlier) : NULL;
+
+    if (built == NULL) {
+        return index;
+    }
+    if (atomic_compare_exchange_strong(&r->derived, &index, built)) {
+        return built;
+    }
+    image_block_unref(built);
+    return index;
+}
+
+struct image_tree *image_records_hold(const struct image *i, enum image_record_set set)
+{
+    struct image_records *r = image_records_of(i, set);
+
+    return r == NULL ? NULL : image_tree_ref(r->tree);
 }
 
 /* ---- copying a record ---- */
@@ -374,6 +411,12 @@ static void records_end(struct image_block *b)
 
     image_tree_unref(r->tree);
     mem_free(atomic_load(&r->index));
+    if (r->derived != NULL) {
+        image_block_unref(r->derived);
+    }
+    if (r->earlier != NULL) {
+        image_block_unref(r->earlier);
+    }
 }
 
 /* Replaces *r with a new version that has the same records, but has no index and is not shared. */
@@ -388,6 +431,11 @@ static bool next_version(struct image_records **r)
     next->block.end = records_end;
     next->tree = *r == NULL ? NULL : image_tree_ref((*r)->tree);
     atomic_init(&next->index, NULL);
+    atomic_init(&next->derived, NULL);
+    next->earlier = *r == NULL ? NULL : (*r)->derived != NULL ? (*r)->derived : (*r)->earlier;
+    if (next->earlier != NULL) {
+        image_block_ref(next->earlier);
+    }
     image_records_unref(*r);
     *r = next;
     return true;

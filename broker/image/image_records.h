@@ -61,6 +61,25 @@ typedef void *image_index_builder(const struct image *i);
 const void *image_record_index(const struct image *i, enum image_record_set set,
                                image_index_builder *build);
 
+/* ---- indexes that are derived from the index of an earlier version ---- */
+
+struct image_block; /* broker/image/image_tree.h */
+struct image_tree;
+
+/* Returns a new index with one reference, or NULL if out of memory. `earlier` is the index of an earlier version of the set, or NULL. */
+typedef struct image_block *image_index_deriver(const struct image *i,
+                                                const struct image_block *earlier);
+/* Like image_record_index(). */
+const struct image_block *image_record_derived_index(const struct image *i,
+                                                     enum image_record_set set,
+                                                     image_index_deriver *derive);
+/* Keeps the current records of the set alive until image_tree_unref(). */
+struct image_tree *image_records_hold(const struct image *i, enum image_record_set set);
+/* Like image_records_changed(), with a result of image_records_hold(), or NULL, as the old version. */
+void image_records_changed_since(const struct image_tree *old, const struct image *now,
+                                 enum image_record_set set, image_record_changed *fn,
+                                 void *context);
+
 /* ---- for broker/image/image.c ---- */
 
 /* One version of a set; NULL is the empty set. */

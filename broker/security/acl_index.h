@@ -1,7 +1,7 @@
 /* broker/security/acl_index.h: the ACLs of an image, arranged for checks and for filters.
  *
- * The index is immutable and lives as long as the image. The first core that needs it builds it, once per change of the ACLs, in
- * O(n log n). Any core may read it.
+ * The index is immutable and lives as long as the image. The first core that needs it builds it, once per change of the ACLs.
+ * It shares most of its memory with the previous index, so a small change is cheap. Any core may read it.
  */
 #pragma once
 

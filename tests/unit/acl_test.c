@@ -63,6 +63,31 @@ static struct access_control_entry_record random_acl(struct arena *arena)
         .permission_type = test_random_below(3) == 0 ? ACL_DENY : ACL_ALLOW};
 }
 
+/* Replaces or removes a few ACLs, so that the next index is derived from an earlier one. */
+static void change_world(struct world *w, struct arena *arena)
+{
+    const struct image *old = w->image;
+    struct image_edit *e = NULL;
+
+    CHECK(test_random_below(4) == 0 || acl_index_of(old) != NULL);
+    CHECK_OK(image_edit_new(old, &e));
+    for (int left = (int)test_random_below(3); left > 0 && w->count > 0; left--) {
+        struct access_control_entry_record *acl = &w->acls[test_random_below((uint64_t)w->count)];
+        const struct uuid id = acl->id;
+
+        if (test_random_below(3) == 0) {
+            image_edit_record_remove(e, RECORDS_ACL, acl);
+            *acl = w->acls[--w->count];
+        } else {
+            *acl = test_random_below(4) == 0 ? w->acls[0] : random_acl(arena);
+            acl->id = id;
+            image_edit_record_put(e, RECORDS_ACL, acl);
+        }
+    }
+    CHECK_OK(image_edit_finish(e, image_version(old) + 1, &w->image));
+    image_unref(old);
+}
+
 static void random_world(struct world *w, struct arena *arena)
 {
     w->count = (int)test_random_below(ACLS_MAX);
@@ -70,6 +95,18 @@ static void random_world(struct world *w, struct arena *arena)
         w->acls[i] = random_acl(arena);
     }
     publish(w);
+    for (int left = (int)test_random_below(8); left > 0; left--) {
+        change_world(w, arena);
+        (void)mem_fail_nth(1 + test_random_below(8));
+        (void)acl_index_of(w->image);
+        (void)mem_fail_nth(0);
+    }
+    const struct acl_index *index = acl_index_of(w->image);
+
+    CHECK_EQ(acl_index_count(index), w->count);
+    for (int i = 1; i < w->count; i++) {
+        CHECK(acl_compare(acl_index_at(index, i - 1), acl_index_at(index, i)) <= 0);
+    }
 }
 
 static bool covers_name(const struct access_control_entry_record *acl, struct bytes name)
