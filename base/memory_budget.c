@@ -36,7 +36,8 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     [MEMORY_DEDUPLICATION] = {"deduplication", 10,
                               "ids are looked up on disk, and fast senders are throttled"},
     /* Fetch sessions and share sessions. */
-    [MEMORY_SESSIONS] = {"sessions", 10, "new sessions are refused"},
+    [MEMORY_SESSIONS] = {"sessions", 10,
+                         "consumers fetch without a session, and new share sessions are refused"},
     /* Client connections, without their requests. */
     [MEMORY_CONNECTIONS] = {"connections", 10, "new connections are refused"},
     /* TLS sessions and handshakes. */
@@ -131,7 +132,8 @@ static size_t limit_of(const struct memory_budget *b, enum memory_kind kind, boo
 
         others += k == kind ? 0 : MAX(used, b->minimum_bytes[k]);
     }
-    size_t available = less(pool, others);
+    /* Waiting fetches need a second to give memory back, so they leave half to the buffers that cannot wait. */
+    size_t available = less(pool, others) / (kind == MEMORY_WAITING_FETCHES ? 2 : 1);
 
     return MAX(available - available / LEFT_FREE_PART, b->minimum_bytes[kind]);
 }

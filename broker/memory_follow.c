@@ -35,7 +35,6 @@ static void measure(struct core *c)
 {
     size_t count = c->partitions.by_key.len;
 
-    c->memory[MEMORY_TELEMETRY].bytes = (size_t)c->stats.telemetry_bytes;
     c->memory[MEMORY_SCHEMAS].bytes = (size_t)c->stats.registry_bytes;
     if (c->store != NULL) {
         c->memory[MEMORY_PARTITIONS].bytes =

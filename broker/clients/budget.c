@@ -19,15 +19,43 @@ void budget_init(struct budget *b, size_t bytes_max)
     *b = (struct budget){.bytes_max = bytes_max};
 }
 
+static bool has_loans(const struct budget *b)
+{
+    return b->node_bytes_max / 2 > b->bytes_max;
+}
+
+static size_t node_bytes(const struct budget *b)
+{
+    return memory_budget_used(b->account->budget, MEMORY_REQUESTS);
+}
+
+size_t budget_loan(const struct budget *b)
+{
+    size_t used = has_loans(b) ? node_bytes(b) : SIZE_MAX;
+
+    return b->node_bytes_max / 2 - MIN(used, b->node_bytes_max / 2);
+}
+
+bool budget_node_is_overdrawn(const struct budget *b)
+{
+    return has_loans(b) && node_bytes(b) > b->node_bytes_max + b->node_bytes_max / ALONE_PART;
+}
+
+size_t budget_request_bytes_max(const struct budget *b)
+{
+    return has_loans(b) && !budget_node_is_overdrawn(b) ? b->node_bytes_max / 2 : b->bytes_max;
+}
+
 static bool fits(const struct budget *b, size_t bytes)
 {
-    return b->bytes <= b->bytes_max / ALONE_PART ||
-           (b->bytes < b->bytes_max && bytes <= b->bytes_max - b->bytes);
+    return (b->bytes < b->bytes_max && bytes <= b->bytes_max - b->bytes) ||
+           bytes < budget_loan(b) ||
+           (b->bytes <= b->bytes_max / ALONE_PART && !budget_node_is_overdrawn(b));
 }
 
 bool budget_open(const struct budget *b)
 {
-    return list_empty(&b->waiters) && b->bytes < b->bytes_max;
+    return list_empty(&b->waiters) && (b->bytes < b->bytes_max || budget_loan(b) > 0);
 }
 
 bool budget_take(struct budget *b, size_t bytes)
@@ -35,19 +63,29 @@ bool budget_take(struct budget *b, size_t bytes)
     if (!list_empty(&b->waiters) || !fits(b, bytes)) {
         return false;
     }
-    b->bytes += bytes;
+    budget_force(b, bytes);
     return true;
 }
 
+/* Other cores see a loan at once, and other changes at the end of the turn. */
 void budget_force(struct budget *b, size_t bytes)
 {
     b->bytes += bytes;
+    if (b->account != NULL) {
+        b->account->bytes += bytes;
+        if (b->bytes > b->bytes_max) {
+            memory_settle(b->account);
+        }
+    }
 }
 
 void budget_give(struct budget *b, size_t bytes)
 {
     ASSERT(bytes <= b->bytes);
     b->bytes -= bytes;
+    if (b->account != NULL) {
+        b->account->bytes -= bytes;
+    }
 }
 
 void budget_wait(struct budget *b, struct budget_waiter *w, size_t bytes)
@@ -74,7 +112,7 @@ int budget_serve(struct budget *b, int max)
             break;
         }
         list_remove(&b->waiters, &w->link);
-        b->bytes += w->bytes;
+        budget_force(b, w->bytes);
         w->granted(w);
     }
     return n;

@@ -23,6 +23,7 @@ enum {
     LOG_WINDOW_US = 10 * 1000 * 1000,
     LOG_CLIENT_BYTES = 64,
     SERVE_PER_TURN = 64,
+    LOAN_RETRY_US = 10 * 1000,
 };
 
 /* ---- log lines ---- */
@@ -93,7 +94,7 @@ void connection_resume(struct connection *c)
 bool connection_may_read(const struct connection *c)
 {
     return c->open && c->has_socket && !c->input_ended && !list_linked(&c->waiter.link) &&
-           !c->serves_alone && !timer_pending(&c->pause_timer) &&
+           !list_linked(&c->held_link) && !c->serves_alone && !timer_pending(&c->pause_timer) &&
            (!c->move.is_due || c->frame.at != NULL || c->stash.at != NULL) &&
            (c->is_authenticated || c->output_bytes == 0) &&
            c->exchanges.len < CONNECTION_REQUESTS_MAX &&
@@ -336,7 +337,11 @@ void connection_exchange_done(struct exchange *e)
         return;
     }
     struct connection *c = e->connection;
-    connection_pause(c, (uint64_t)e->rq.throttle_ms * US_PER_MS);
+    connection_pause(c, MAX((uint64_t)e->rq.throttle_ms * US_PER_MS, (uint64_t)e->rq.pause_us));
+    c->was_answered_early = e->rq.pause_us > 0;
+    if (c->was_answered_early) {
+        connections_note_early_answer(e->home);
+    }
     c->fetch_queued_us = e->rq.fetch_queued_us;
     connection_move_note(c, e);
     if (c->deferred_count > 0) {
@@ -349,6 +354,11 @@ void connection_exchange_done(struct exchange *e)
 
 /* ---- all of a core's ---- */
 
+static void cause_turn(struct timer *t)
+{
+    (void)t; /* the turn that it makes is all that is needed */
+}
+
 enum err connections_new(struct core *c, const struct connection_limits *limits)
 {
     struct connections *cs = mem_zalloc(1, sizeof(*cs));
@@ -359,8 +369,10 @@ enum err connections_new(struct core *c, const struct connection_limits *limits)
     cs->core = c;
     cs->limits = *limits;
     budget_init(&cs->budget, limits->budget_bytes);
+    cs->budget.account = &c->memory[MEMORY_REQUESTS];
+    cs->loan_timer.fire = cause_turn;
     c->connections = cs;
-    fetch_memory_limit_set(c, limits->budget_bytes);
+    connections_memory_set(c, limits->budget_bytes, limits->frame_bytes_max);
     return OK;
 }
 
@@ -369,6 +381,7 @@ void connections_memory_set(struct core *c, size_t budget_bytes, size_t frame_by
     struct connections *cs = c->connections;
 
     cs->limits.budget_bytes = cs->budget.bytes_max = budget_bytes;
+    cs->budget.node_bytes_max = budget_bytes * (size_t)c->node->core_count;
     fetch_memory_limit_set(c, budget_bytes);
     cs->limits.frame_bytes_max = frame_bytes_max;
 }
@@ -403,6 +416,7 @@ void connections_free(struct core *c)
     free_running(cs);
     timer_wheel_cancel(&c->timers, &cs->stall_timer);
     timer_wheel_cancel(&c->timers, &cs->parting_timer);
+    timer_wheel_cancel(&c->timers, &cs->loan_timer);
     mem_free(cs->scratch);
     mem_free(cs);
     c->connections = NULL;
@@ -438,6 +452,10 @@ bool connections_send(struct core *core)
     }
     send_home(cs);
     (void)budget_serve(&cs->budget, SERVE_PER_TURN); /* what replies have given back */
+    connections_release_held(cs);
+    if (cs->budget.waiters.len + cs->held.len > 0 && !timer_pending(&cs->loan_timer)) {
+        core_timer(core, &cs->loan_timer, LOAN_RETRY_US);
+    }
     connections_watch_stalls(cs);
     connections_measure_load(core);
     return !list_empty(&cs->resume) || !list_empty(&cs->dirty);
@@ -450,11 +468,6 @@ static void read_no_more(struct connection *c)
     connection_input_drop(c);
     connection_dirty(c);
     connection_watch(c);
-}
-
-static void parting_ends(struct timer *t)
-{
-    (void)t; /* the turn that it makes is all that is needed */
 }
 
 /* A client that loses a connection asks on another one for metadata. librdkafka often has two to a node, and waits a second
@@ -476,7 +489,7 @@ bool connections_parted(struct core *c)
         }
     }
     if (some) {
-        cs->parting_timer.fire = parting_ends;
+        cs->parting_timer.fire = cause_turn;
         core_timer(c, &cs->parting_timer, CONNECTION_PARTING_US);
     }
     return !some;

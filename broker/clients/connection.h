@@ -88,6 +88,7 @@ struct connection {
     struct list_link link;        /* connections->open or ->ended */
     struct list_link dirty_link;  /* something to send */
     struct list_link resume_link; /* something to go on with */
+    struct list_link held_link;   /* connections->held */
     uint32_t interest;            /* as last given to env_watch() */
     bool open, input_ended, blocked;
     struct transport transport;
@@ -99,6 +100,7 @@ struct connection {
     bool serves_alone;           /* nothing is read until all requests are answered */
     bool serves_token;           /* the request is a bare SASL token */
     bool delays_failure;
+    bool was_answered_early;  /* its last request, for lack of memory */
     struct timer pause_timer; /* pending: not read */
     uint64_t paused_until_us;
     const char *why;   /* it ended */
@@ -141,8 +143,12 @@ struct connections {
     struct budget budget;
     struct list open, ended, dirty, resume;
     struct list free_exchanges, running;
-    size_t login_frame_bytes; /* of frames with before_login */
-    uint8_t *scratch;         /* NULL until the first read */
+    size_t exchange_bytes; /* the part of the budget that exchanges hold */
+    struct list held; /* connections whose admitted frame waits until exchange_bytes has fallen */
+    uint64_t fetch_pressure_until_us; /* shortly after the last early answer */
+    struct timer loan_timer;          /* other cores do not report when they free memory */
+    size_t login_frame_bytes;         /* of frames with before_login */
+    uint8_t *scratch;                 /* NULL until the first read */
     struct timer stall_timer;
     bool stall_is_for_budget; /* a connection waited for the budget while the timer ran */
     uint64_t log_window_us;
@@ -223,6 +229,10 @@ void connection_pause(struct connection *c, uint64_t us);
 /* NULL if the connection may become that of another node, else why not. `caller` is filled in. */
 const char *connection_node_refusal(struct connection *c, struct caller *caller);
 /* connection_read.c */
+/* A fetch was answered early. For a while, other clients go first when they wait for memory. */
+void connections_note_early_answer(struct connections *cs);
+/* Lets held connections continue if there is memory again. */
+void connections_release_held(struct connections *cs);
 void connection_receive(struct connection *c);
 void connection_go_on(struct connection *c);
 void connection_input_drop(struct connection *c);

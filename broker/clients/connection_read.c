@@ -23,6 +23,9 @@
 
 enum {
     SIZE_BYTES = 4,
+    PASS_CHECK_US = 50 * 1000, /* between searches for waiting connections that may pass */
+    FETCH_PRESSURE_US = 2 * 1000 * 1000,
+    RELEASES_PER_TURN = 64,
     FRAME_BYTES_MIN = 8,             /* API key, version, correlation id */
     ADMISSION_BYTES = EXCHANGE_BYTES /* what must be free before we read at all */
 };
@@ -43,6 +46,20 @@ static void granted(struct budget_waiter *w)
     connection_resume(c);
 }
 
+static bool has_fetch_pressure(const struct connections *cs)
+{
+    return cs->core->now_us < cs->fetch_pressure_until_us;
+}
+
+/* While there are more fetches than fit, other established clients do not queue behind them, and may use the budget twice. */
+static bool may_pass(const struct connection *c, size_t bytes)
+{
+    const struct connections *cs = c->core->connections;
+
+    return has_fetch_pressure(cs) && c->has_served && !c->was_answered_early &&
+           cs->budget.bytes + bytes <= 2 * cs->budget.bytes_max;
+}
+
 static void wait_for_budget(struct connection *c, size_t bytes)
 {
     struct connections *cs = c->core->connections;
@@ -52,6 +69,25 @@ static void wait_for_budget(struct connection *c, size_t bytes)
     budget_wait(&cs->budget, &c->waiter, bytes);
     c->core->stats.budget_waits++;
     connections_watch_stalls(cs);
+}
+
+void connections_note_early_answer(struct connections *cs)
+{
+    uint64_t until_us = cs->core->now_us + FETCH_PRESSURE_US;
+
+    if (until_us < cs->fetch_pressure_until_us + PASS_CHECK_US) {
+        return;
+    }
+    cs->fetch_pressure_until_us = until_us;
+    list_for_each (&cs->open, link) {
+        struct connection *c = CONTAINER_OF(link, struct connection, link);
+
+        if (list_linked(&c->waiter.link) && may_pass(c, c->waiter.bytes)) {
+            budget_wait_cancel(&cs->budget, &c->waiter);
+            budget_force(&cs->budget, c->waiter.bytes);
+            granted(&c->waiter);
+        }
+    }
 }
 
 /* Charges `bytes`; false: the connection waits now. */
@@ -68,8 +104,42 @@ static bool admit(struct connection *c, size_t bytes)
     if (budget_take(b, bytes)) {
         return true;
     }
+    if (may_pass(c, bytes)) {
+        budget_force(b, bytes);
+        return true;
+    }
     wait_for_budget(c, bytes);
     return false;
+}
+
+static bool exchanges_exceed_budget(const struct connections *cs)
+{
+    return cs->exchange_bytes > cs->budget.bytes_max / (has_fetch_pressure(cs) ? 2 : 1) &&
+           budget_loan(&cs->budget) == 0;
+}
+
+/* A frame is admitted by its size, but serving it may take forty times as much. So an admitted frame waits once more while the
+ * requests before it exceed the budget. Those end without further input. Returns true if the connection waits. */
+static bool hold(struct connection *c)
+{
+    struct connections *cs = c->core->connections;
+
+    if ((c->granted > 0 || c->frame.at != NULL) && exchanges_exceed_budget(cs) && !may_pass(c, 0) &&
+        !list_linked(&c->held_link)) {
+        list_add_last(&cs->held, &c->held_link);
+    }
+    return list_linked(&c->held_link);
+}
+
+void connections_release_held(struct connections *cs)
+{
+    for (int i = 0; i < RELEASES_PER_TURN && !list_empty(&cs->held) && !exchanges_exceed_budget(cs);
+         i++) {
+        struct connection *c = CONTAINER_OF(list_take(&cs->held), struct connection, held_link);
+
+        c->moved += CONNECTION_STALL_BYTES; /* the client did not cause this delay */
+        connection_resume(c);
+    }
 }
 
 static void stash_free(struct connection *c)
@@ -95,6 +165,9 @@ void connection_input_drop(struct connection *c)
 {
     struct budget *b = &c->core->connections->budget;
 
+    if (list_linked(&c->held_link)) {
+        list_remove(&c->core->connections->held, &c->held_link);
+    }
     budget_wait_cancel(b, &c->waiter);
     grant_return(c);
     stash_free(c);
@@ -331,7 +404,7 @@ static void receive_some(struct connection *c)
     bool short_of_memory = c->granted == 0 && !budget_open(&cs->budget);
     bool may_be_node = c->core->peers != NULL && !c->has_served &&
                        c->prefix_len < SIZE_BYTES; /* that needs none */
-    if (short_of_memory && !may_be_node) {
+    if (short_of_memory && !may_be_node && !may_pass(c, ADMISSION_BYTES)) {
         wait_for_budget(c, ADMISSION_BYTES);
         return;
     }
@@ -357,6 +430,9 @@ static void receive_some(struct connection *c)
 
 void connection_receive(struct connection *c)
 {
+    if (hold(c)) {
+        return;
+    }
     receive_some(c);
     if (transport_has_buffered(&c->transport) && connection_may_read(c)) {
         connection_resume(c);
@@ -386,6 +462,9 @@ void connection_go_on(struct connection *c)
 {
     ASSERT(c->open);
     c->visit_requests = 0;
+    if (hold(c)) {
+        return;
+    }
     if (c->stash.at != NULL) {
         go_on_with_stash(c);
     } else if (connection_may_read(c) &&

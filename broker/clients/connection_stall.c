@@ -19,8 +19,9 @@ static bool defers_much(const struct connection *c)
 
 static bool holds_budget(const struct connection *c)
 {
-    return (c->frame.at != NULL && !timer_pending(&c->pause_timer)) || c->output_bytes > 0 ||
-           c->unsent_charged > 0 || defers_much(c);
+    return (c->frame.at != NULL && !timer_pending(&c->pause_timer) &&
+            !list_linked(&c->held_link)) ||
+           (c->output_bytes > 0 && c->blocked) || c->unsent_charged > 0 || defers_much(c);
 }
 
 /* True if the list has a response with attached data, to a request that is at least one stall period old. */
@@ -66,11 +67,13 @@ static void close_stalled(struct timer *t)
 
 void connections_watch_stalls(struct connections *cs)
 {
-    bool is_for_budget = !list_empty(&cs->budget.waiters);
+    bool has_loan = cs->budget.bytes > cs->budget.bytes_max;
+    bool is_for_budget = !list_empty(&cs->budget.waiters) || !list_empty(&cs->held) ||
+                         (has_loan && budget_node_is_overdrawn(&cs->budget));
 
     cs->stall_is_for_budget = cs->stall_is_for_budget || is_for_budget;
     if (timer_pending(&cs->stall_timer) ||
-        (!is_for_budget && list_empty(&cs->core->fetch_memory.queue))) {
+        (!is_for_budget && !has_loan && list_empty(&cs->core->fetch_memory.queue))) {
         return;
     }
     list_for_each (&cs->open, link) {

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "broker/clients/connection.h"
+#include "broker/core/client_memory.h"
 #include "broker/image/image.h"
 
 enum { FREE_EXCHANGES_MAX = 64, FRAME_IN_ARENA_MAX = 1024 };
@@ -61,6 +62,56 @@ static struct bytes keep_frame(struct exchange *e, struct bytes frame, uint8_t *
     return frame;
 }
 
+static size_t held_bytes(const struct exchange *e)
+{
+    return sizeof(*e) + e->arena.bytes + (e->frame == NULL ? 0 : e->rq.frame_bytes) +
+           e->reply_bytes;
+}
+
+/* Replaces the exchange's charge, wherever it is, with `bytes` of the core's budget. */
+static void recharge(struct exchange *e, size_t bytes)
+{
+    struct connections *cs = e->home;
+
+    if (e->is_waiting) {
+        memory_release(&cs->core->memory[MEMORY_WAITING_FETCHES], e->charged);
+    } else {
+        budget_give(&cs->budget, e->charged);
+        cs->exchange_bytes -= e->charged;
+    }
+    budget_force(&cs->budget, bytes);
+    cs->exchange_bytes += bytes;
+    e->charged = bytes;
+    e->is_waiting = false;
+}
+
+/* The later requests of a connection keep their part of the budget until the waiting one is answered. */
+static bool blocks_other_clients(const struct exchange *e)
+{
+    return !list_empty(&e->home->budget.waiters) && e->connection != NULL &&
+           list_last(&e->connection->exchanges) != &e->link;
+}
+
+static bool charge_request(struct request *rq, bool wants_to_wait)
+{
+    struct exchange *e = CONTAINER_OF(rq, struct exchange, rq);
+
+    if (e->is_waiting) {
+        return !waiting_memory_is_short(rq->core, e->charged) && !blocks_other_clients(e);
+    }
+    if (!wants_to_wait ||
+        !waiting_memory_take(rq->core, held_bytes(e),
+                             rq->client_id.len > 0 ? rq->client_id
+                                                   : bytes_of(rq->caller.peer.host))) {
+        exchange_charge_arena(e);
+        return false;
+    }
+    recharge(e, 0);
+    e->charged = held_bytes(e);
+    e->is_waiting = true;
+    return true;
+}
+
 struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t *owned,
                               size_t charged, struct bytes *kept)
 {
@@ -70,7 +121,8 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
     if (e == NULL) {
         return NULL;
     }
-    size_t decoded_max = MIN(frame.len * DECODE_FACTOR, cs->budget.bytes_max) + ARENA_SLACK_BYTES;
+    size_t decoded_max =
+        MIN(frame.len * DECODE_FACTOR, budget_request_bytes_max(&cs->budget)) + ARENA_SLACK_BYTES;
     if (e->arena.blocks == NULL) {
         arena_init(&e->arena, 0);
     }
@@ -83,6 +135,7 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
     e->home = cs;
     e->connection = on;
     e->charged = charged;
+    cs->exchange_bytes += charged;
     e->rq = (struct request){.core = on->core,
                              .arena = &e->arena,
                              .image = on->core->image == NULL ? NULL : image_ref(on->core->image),
@@ -94,6 +147,7 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
                              .drains_quickly = on->drains_quickly && list_empty(&on->exchanges) &&
                                                list_empty(&on->output),
                              .close_watches = &on->close_watches,
+                             .charge = charge_request,
                              .frame_bytes = frame.len};
     list_add_last(&cs->running, &e->running);
     return e;
@@ -119,29 +173,20 @@ void exchange_free(struct exchange *e)
     if (e->reply != e->small) {
         mem_free(e->reply);
     }
-    budget_give(&cs->budget, e->charged);
+    recharge(e, 0);
     give_back(cs, e);
-}
-
-static void recharge(struct exchange *e, size_t bytes)
-{
-    budget_give(&e->home->budget, e->charged);
-    budget_force(&e->home->budget, bytes);
-    e->charged = bytes;
 }
 
 void exchange_charge_arena(struct exchange *e)
 {
-    size_t held = sizeof(*e) + e->arena.bytes + (e->frame == NULL ? 0 : e->rq.frame_bytes);
-
-    if (held > e->charged) {
-        recharge(e, held);
+    if (held_bytes(e) > e->charged) {
+        recharge(e, held_bytes(e));
     }
 }
 
 void exchange_allow_answer(struct exchange *e)
 {
-    e->arena.bytes_max = MAX(e->arena.bytes_max, e->home->budget.bytes_max);
+    e->arena.bytes_max = MAX(e->arena.bytes_max, budget_request_bytes_max(&e->home->budget));
 }
 
 void exchange_trim(struct exchange *e)
@@ -150,14 +195,13 @@ void exchange_trim(struct exchange *e)
         free_request_part(e);
         arena_reset(&e->arena);
     }
-    size_t held = sizeof(*e) + e->arena.bytes + (e->frame == NULL ? 0 : e->rq.frame_bytes) +
-                  (e->reply == e->small ? 0 : e->one_slice.len);
-    recharge(e, held);
+    recharge(e, held_bytes(e));
 }
 
 uint8_t *exchange_reply_alloc(struct exchange *e, size_t bytes)
 {
     ASSERT(e->reply == NULL);
     e->reply = bytes <= EXCHANGE_SMALL_REPLY_BYTES ? e->small : mem_alloc(bytes);
+    e->reply_bytes = e->reply == e->small ? 0 : bytes;
     return e->reply;
 }

@@ -33,7 +33,9 @@ struct exchange {
     uint8_t *frame;              /* the request's bytes, unless they are in the arena; owned */
     struct bytes deferred_frame; /* not null: it has not started yet (request_order.h) */
     size_t charged;
-    uint8_t *reply; /* encoded part of the reply: `small`, or owned */
+    bool is_waiting;    /* `charged` counts as MEMORY_WAITING_FETCHES, and not in the budget */
+    size_t reply_bytes; /* of an owned `reply` */
+    uint8_t *reply;     /* encoded part of the reply: `small`, or owned */
     struct env_slice *slices, one_slice;
     int slice_count, slice_at; /* slices before slice_at have been sent */
     uint8_t small[EXCHANGE_SMALL_REPLY_BYTES];

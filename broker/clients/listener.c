@@ -18,11 +18,13 @@
 #include "broker/config/endpoints.h"
 #include "broker/config/ip_overrides.h"
 #include "broker/core/acceptor.h"
+#include "broker/core/client_memory.h"
 #include "broker/core/node.h"
 #include "broker/peers/peers.h"
 #include "broker/security/quota.h"
 
 enum { FULL_LOG_US = 60 * 1000 * 1000, OVERRIDES_BYTES_MAX = 4 << 20 };
+enum { SASL_BYTES = 4 << 10 }; /* a session, and the memory of an ordinary login */
 
 struct listener {
     struct acceptor acceptor;
@@ -261,6 +263,27 @@ static struct host *host_enter(struct listeners *ls, const char *name, int64_t l
     return h;
 }
 
+static struct connection_cost cost_of(const struct listener *l)
+{
+    return (struct connection_cost){sizeof(struct guest) + sizeof(struct host) +
+                                        (security_protocol_has_sasl(l->protocol) ? SASL_BYTES : 0),
+                                    security_protocol_has_tls(l->protocol)};
+}
+
+static bool has_memory(const struct listener *l, const struct host *h)
+{
+    bool is_largest = h->count > l->connections / 2;
+    struct memory_account *full = connection_memory_lacking(
+        l->all->core, cost_of(l),
+        is_largest && l->connections > LISTENER_NODES_MAX ? CONNECTIONS_LARGEST_HOST_PERCENT
+                                                          : CONNECTIONS_ANY_PERCENT);
+
+    if (full != NULL) {
+        full->refusals++;
+    }
+    return full == NULL;
+}
+
 static void guest_gone(struct core *zero, struct connection *c)
 {
     struct guest *g = CONTAINER_OF(c, struct guest, connection);
@@ -271,6 +294,7 @@ static void guest_gone(struct core *zero, struct connection *c)
     list_remove(&ls->guests, &g->link);
     host_leave(ls, g->host);
     g->listener->connections--;
+    connection_memory_release(zero, cost_of(g->listener));
     ls->over_limit -= g->over_limit;
     mem_free(g);
     resume(ls);
@@ -298,7 +322,7 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     struct config_view v = settings_of(ls);
     struct host *h =
         host_enter(ls, peer->host, address_limit(&v, buf_view(&ls->overrides), peer->host));
-    bool over_quota = !quota_admits_connection(ls->core, peer);
+    bool over_quota = !quota_admits_connection(ls->core, peer) || (h != NULL && !has_memory(by, h));
     bool may_be_node = ls->core->peers != NULL && ls->over_limit < LISTENER_NODES_MAX &&
                        listener_accepts_nodes(ls->core->config, by->name);
     struct guest *g = h == NULL || (over_quota && !may_be_node) ? NULL : mem_zalloc(1, sizeof(*g));
@@ -311,6 +335,7 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     }
     warn_if_nodes_lack_descriptors(ls);
     rate_count(by, &v);
+    connection_memory_charge(ls->core, cost_of(by), peer);
     g->host = h;
     g->listener = by;
     g->over_limit = over_quota || limit_reached(by, &v) != NULL;

@@ -12,12 +12,13 @@ enum {
     /* Larger responses are no faster. This, the allowances and a full log cache fit in 512 MiB. */
     NODE_BYTES_MAX = 128 << 20,
     CORE_BYTES_MIN = 16 << 20, /* of that cap, however many cores there are */
-    ALLOWANCES_MIN = 4,        /* above the limit, however low that is */
+    ALLOWANCES_MIN = 4,        /* above the limit, however low that is, on each of two cores */
     RESUMES_PER_TURN = 64,
     LARGE_BATCH_US = 10 * 1000 * 1000,
 };
 
 static void wake_soon(struct core *c);
+static void update_account(struct core *c);
 
 static size_t free_share(const struct fetch_memory *m)
 {
@@ -28,6 +29,10 @@ void fetch_memory_limit_set(struct core *c, size_t share_bytes)
 {
     size_t cap = (size_t)MAX(NODE_BYTES_MAX / c->node->core_count, CORE_BYTES_MIN);
 
+    int allowances = MAX(ALLOWANCES_MIN * 2 / MAX(c->node->core_count, 2), 1);
+
+    c->fetch_memory.margin_cut_bytes =
+        (size_t)(ALLOWANCES_MIN - allowances) * FETCH_ALLOWANCE_BYTES;
     c->fetch_memory.share_bytes = share_bytes;
     c->fetch_memory.limit_bytes = MIN(free_share(&c->fetch_memory), cap);
     wake_soon(c);
@@ -36,6 +41,7 @@ void fetch_memory_limit_set(struct core *c, size_t share_bytes)
 void fetch_memory_cache_set(struct core *c, size_t bytes)
 {
     c->fetch_memory.cache_bytes = bytes;
+    update_account(c);
     fetch_memory_limit_set(c, c->fetch_memory.share_bytes);
 }
 
@@ -46,15 +52,42 @@ static size_t held_bytes(const struct core *c)
            MIN(c->fetch_memory.reserved_bytes, c->fetch_memory.lent_bytes);
 }
 
-static size_t with_margin(size_t bytes)
+/* Other cores see a loan at once, with its reservations. Below the limit they see only the records, at the end of the turn. */
+static void update_account(struct core *c)
 {
-    return bytes + MAX(bytes / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
+    const struct fetch_memory *m = &c->fetch_memory;
+    struct memory_account *a = &c->memory[MEMORY_RESPONSES];
+    bool has_loan = m->lent_bytes > m->limit_bytes;
+
+    a->bytes = m->cache_bytes + (has_loan ? m->lent_bytes : held_bytes(c));
+    if (has_loan) {
+        memory_settle(a);
+    }
+}
+
+/* What a fetch may read regardless of its core's limit: half of what the node can lend. */
+static size_t loan_bytes(const struct core *c)
+{
+    if (c->node->core_count <= 2) {
+        return 0;
+    }
+    size_t most =
+        MIN(c->fetch_memory.share_bytes * (size_t)c->node->core_count, (size_t)NODE_BYTES_MAX) / 2;
+    size_t used = memory_budget_used(&c->node->memory, MEMORY_RESPONSES);
+
+    return (most - MIN(used, most)) / 2;
+}
+
+static size_t with_margin(const struct fetch_memory *m, size_t bytes)
+{
+    return bytes +
+           MAX(bytes / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES - m->margin_cut_bytes);
 }
 
 /* Half of the margin. */
 static size_t express_pool_bytes(const struct fetch_memory *m)
 {
-    return (with_margin(m->limit_bytes) - m->limit_bytes) / 2;
+    return (with_margin(m, m->limit_bytes) - m->limit_bytes) / 2;
 }
 
 static size_t allowance_bytes(const struct core *c)
@@ -77,7 +110,7 @@ bool fetch_memory_may_keep(const struct core *c, const struct fetch_claim *claim
     size_t max = c->fetch_memory.limit_bytes;
 
     return max == 0 || bytes <= 2 * claim->counted_bytes ||
-           held_bytes(c) < with_margin(max) + bytes;
+           held_bytes(c) < with_margin(&c->fetch_memory, max) + bytes;
 }
 
 /* Reads in progress may wait for a slow disk or a quorum. They stop other fetches only if the node's memory limit requires it. */
@@ -86,9 +119,11 @@ static bool is_full(const struct core *c)
     const struct fetch_memory *m = &c->fetch_memory;
     size_t max = m->limit_bytes, pool = express_pool_bytes(m);
 
-    return max > 0 && (held_bytes(c) >= with_margin(max) - pool ||
-                       m->lent_bytes + m->allowance_count * allowance_bytes(c) >=
-                           with_margin(MAX(max, free_share(m))) - pool);
+    return max > 0 &&
+           (held_bytes(c) >= with_margin(m, max) - pool ||
+            m->lent_bytes + m->allowance_count * allowance_bytes(c) >=
+                with_margin(m, MAX(max, free_share(m))) - pool) &&
+           loan_bytes(c) <= m->allowance_count * allowance_bytes(c);
 }
 
 /* A batch that is larger than the pool has it alone. */
@@ -142,6 +177,7 @@ size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, 
     size_t allowed =
         used_bytes <= FETCH_ALLOWANCE_BYTES / 2 ? FETCH_ALLOWANCE_BYTES - used_bytes : 0;
 
+    allowed = MAX(allowed, loan_bytes(c));
     return claim->has_allowance ? MAX(max - MIN(c->fetch_memory.lent_bytes, max), allowed) : 0;
 }
 
@@ -257,6 +293,7 @@ void fetch_memory_release(struct core *c, struct fetch_claim *claim)
 void fetch_memory_lend(struct core *c, size_t bytes)
 {
     c->fetch_memory.lent_bytes += bytes;
+    update_account(c);
 }
 
 void fetch_memory_reserve(struct core *c, size_t bytes)
@@ -277,5 +314,6 @@ void fetch_memory_return(struct core *c, size_t bytes)
     /* What was still on its way here when the node stopped has not been counted. */
     ASSERT(c->fetch_memory.lent_bytes >= bytes || c->node->closing);
     c->fetch_memory.lent_bytes -= MIN(bytes, c->fetch_memory.lent_bytes);
+    update_account(c);
     wake_soon(c);
 }

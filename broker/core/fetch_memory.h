@@ -9,6 +9,7 @@
  *   Reads in progress count toward that only if the limit is the core's whole share of the memory.
  * - Another quarter of the limit is the express pool. Its allowances are only for connections whose last records left quickly, and
  *   they pass the queue. So those connections do not take turns with slow ones.
+ * - On a node with more than two cores, a core may exceed its limit while the node holds less than one of two cores could.
  * - After a larger batch was read, allowances count as that size for a while. A fetch whose allowance counted as much less than its
  *   batch may have to give the batch back and queue again.
  *
@@ -31,6 +32,8 @@ enum { FETCH_ALLOWANCE_BYTES = 1 << 20, FETCH_MEMORY_WAIT_US = 1000 * 1000 };
 struct fetch_memory {
     size_t lent_bytes;  /* records in unsent responses, and reservations */
     size_t limit_bytes; /* 0: no limit */
+    size_t
+        margin_cut_bytes; /* by which the smallest margin above the limit is lower on a node with many cores */
     size_t allowance_count;
     size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
     size_t share_bytes;    /* the core's share of the memory limit */

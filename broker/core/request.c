@@ -10,6 +10,8 @@
 #include "base/limits.h"
 #include "schema/apis.h"
 
+enum { EARLY_PAUSE_US_MAX = 500 * 1000 }; /* the default of fetch.max.wait.ms */
+
 bool request_may_use(const struct request *rq, const struct api_info *api)
 {
     /* Kafka's nodes fetch the metadata log from their controllers. Ours get it by other messages, in another form. */
@@ -75,6 +77,24 @@ void request_uses_partition(struct request *rq, const struct uuid *topic_id, int
         rq->partition_cores |= UINT64_C(1)
                                << core_of_partition(rq->core->node, topic_id, partition);
     }
+}
+
+void request_charge(struct request *rq)
+{
+    if (rq->charge != NULL) {
+        (void)rq->charge(rq, false);
+    }
+}
+
+bool request_may_wait(struct request *rq)
+{
+    return rq->charge == NULL || rq->charge(rq, true);
+}
+
+void request_end_wait_early(struct request *rq, uint64_t left_us)
+{
+    rq->core->memory[MEMORY_WAITING_FETCHES].evictions++;
+    rq->pause_us = (uint32_t)MIN(left_us, (uint64_t)EARLY_PAUSE_US_MAX);
 }
 
 bool request_abandoned(const struct request *rq)

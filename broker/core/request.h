@@ -30,6 +30,9 @@ struct client_state {
     int32_t id;
 };
 
+/* How often a request that waits for records calls request_may_wait() again. */
+enum { REQUEST_WAIT_CHECK_US = 1000 * 1000 };
+
 struct login;
 struct uuid;
 
@@ -58,8 +61,9 @@ struct request {
     struct client_state client_state; /* set by the handler */
     uint64_t partition_cores; /* request_uses_partition()'s: one bit per core, two at most */
     uint32_t throttle_ms;     /* set by quotas: its connection is not read for this long */
-    uint64_t cpu_us;          /* counted for the request quota */
-    void *in, *out;           /* typed by the API */
+    uint32_t pause_us; /* the same after request_end_wait_early(), but not reported to the client */
+    uint64_t cpu_us;   /* counted for the request quota */
+    void *in, *out;    /* typed by the API */
     /* Called once the reply was handed to the socket or the connection died: release what the reply
      * pointed to (chunks). May be NULL. Also called for a request that is still under way when the node is
      * taken apart (node->closing): then it takes the request's timers away as well. */
@@ -74,6 +78,8 @@ struct request {
         is_audited; /* its audit record is stored with its change: broker/security/audit_change.h */
     const char *close_why;
     void (*finish)(struct request *rq);
+    /* Implements request_charge() and request_may_wait(). NULL: the request has no connection, and its sender limits the memory. */
+    bool (*charge)(struct request *rq, bool wants_to_wait);
 };
 
 /* Is this API for clients that come by the same listener? */
@@ -91,6 +97,13 @@ void request_close(struct request *rq, const char *why);
 void request_attach(struct request *rq, struct bytes at);
 /* Notes a partition that the request reads or writes. A connection whose requests all use one core moves to that core. */
 void request_uses_partition(struct request *rq, const struct uuid *topic_id, int32_t partition);
+/* Counts what the handler has allocated in the arena. A handler calls this if it holds much more than the request's size. */
+void request_charge(struct request *rq);
+/* Moves all memory of the request to MEMORY_WAITING_FETCHES, where it does not keep other requests from being read. Returns false if
+ * memory is short; the request must then be answered now. */
+bool request_may_wait(struct request *rq);
+/* The request is answered `left_us` before the end of its wait. Delays the connection's next request, which a client sends at once. */
+void request_end_wait_early(struct request *rq, uint64_t left_us);
 /* Has the client gone? Long waits may stop early. */
 bool request_abandoned(const struct request *rq);
 /* Counts an error code of its response. Made for message_gaps.on_error, with the request as context. */

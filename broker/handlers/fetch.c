@@ -400,6 +400,10 @@ static void create_session(struct fetching *f)
                                      : fetch_session_new(sessions, by_id, entries, f->count);
 
     f->out->session_id = made == NULL ? 0 : made->id;
+    if (made != NULL) {
+        memory_user_adds(&rq->core->memory[MEMORY_SESSIONS], MEMORY_USER_CLIENT, rq->client_id,
+                         made->bytes);
+    }
 }
 
 /* Says which parts the client has to be told of; false: the session is not as it was. */

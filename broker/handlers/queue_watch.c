@@ -113,6 +113,10 @@ void handle_queue_watch(struct request *rq, const struct queue_watch_request *in
     out->results.len = count;
     rq->handler_state = w;
     rq->sent = sent;
+    if (in->wait_ms > 0 && !request_may_wait(rq)) {
+        w->is_over = true;
+        request_end_wait_early(rq, (uint64_t)in->wait_ms * US_PER_MS);
+    }
     while (w->started < count) {
         start_next(w, in);
     }

@@ -10,6 +10,7 @@
 #include "broker/http/http_connection.h"
 
 #include "broker/calls/broker_call.h"
+#include "broker/core/node.h"
 #include "broker/security/audit.h"
 #include "broker/security/handshake.h"
 #include "broker/security/login.h"
@@ -28,12 +29,22 @@ enum {
 static void charge(struct http_connection *c, size_t bytes)
 {
     c->pool->memory_bytes = c->pool->memory_bytes - c->memory_bytes + bytes;
+    c->pool->core->memory[MEMORY_REQUESTS].bytes += bytes - c->memory_bytes;
     c->memory_bytes = bytes;
 }
 
 static size_t input_bytes(const struct http_connection *c)
 {
     return (c->parser == NULL ? 0 : http_parser_bytes(c->parser)) + c->saved.cap;
+}
+
+/* A core may hold as much as one of two cores could, while the requests of the whole node use less than that. */
+static bool node_can_lend(const struct http_pool *pool, size_t bytes)
+{
+    const struct node *n = pool->core->node;
+
+    return MAX(memory_budget_used(&n->memory, MEMORY_REQUESTS), pool->memory_bytes) + bytes <=
+           pool->options->memory_bytes_max * (size_t)n->core_count / 2;
 }
 
 /* May the connection hold this much memory? */
@@ -43,7 +54,8 @@ static bool fits(const struct http_connection *c, size_t bytes)
     size_t others = c->pool->memory_bytes - c->memory_bytes;
 
     return max == 0 || others == 0 ||
-           (bytes <= SMALL_BYTES ? others <= 2 * max : others + MIN(bytes, max / 2) <= max);
+           (bytes <= SMALL_BYTES ? others <= 2 * max : others + MIN(bytes, max / 2) <= max) ||
+           node_can_lend(c->pool, bytes);
 }
 
 static bool borrow_parser(struct http_connection *c)

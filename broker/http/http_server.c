@@ -9,9 +9,15 @@
 
 #include "base/mem.h"
 #include "broker/core/acceptor.h"
+#include "broker/core/client_memory.h"
 #include "broker/core/node.h"
 #include "broker/http/http_connection.h"
 #include "broker/security/quota.h"
+
+enum {
+    IDLE_ARENA_BYTES = 2 << 10,  /* what the arena of a connection keeps between requests */
+    GUARANTEED_CONNECTIONS = 16, /* of a server, even if other listeners have filled the memory */
+};
 
 struct server_pool {
     struct http_pool pool;
@@ -56,6 +62,20 @@ static void update_loan(struct http_server *s)
     }
 }
 
+static struct connection_cost cost_of(const struct http_server *s)
+{
+    return (struct connection_cost){sizeof(struct accepted) + IDLE_ARENA_BYTES,
+                                    s->options.tls_listener.at != NULL};
+}
+
+/* The servers on one core, for metrics and the console, have few connections. An operator needs them most when memory is full. */
+static struct memory_account *lacking_memory(const struct http_server *s, int percent)
+{
+    return s->options.on_all_cores && s->accepted.len >= GUARANTEED_CONNECTIONS
+               ? connection_memory_lacking(s->core, cost_of(s), percent)
+               : NULL;
+}
+
 static void accepted_free(struct accepted *a)
 {
     struct http_server *s = a->server;
@@ -63,6 +83,7 @@ static void accepted_free(struct accepted *a)
     s->loads[a->pool_index]--;
     list_remove(&s->accepted, &a->link);
     mem_free(a);
+    connection_memory_release(s->core, cost_of(s));
     update_loan(s);
     acceptor_resume(&s->acceptor);
 }
@@ -129,7 +150,15 @@ static void take(struct acceptor *acceptor, int socket, const struct env_address
 {
     struct http_server *s = CONTAINER_OF(acceptor, struct http_server, acceptor);
     bool is_admitted = !s->options.has_quota || quota_admits_connection(s->core, peer);
-    struct accepted *a = is_admitted ? mem_zalloc(1, sizeof(*a)) : NULL;
+    struct memory_account *full = lacking_memory(s, CONNECTIONS_HTTP_PERCENT);
+    struct memory_account *tight = lacking_memory(s, CONNECTIONS_HTTP_KEPT_PERCENT);
+    struct accepted *a = is_admitted && full == NULL ? mem_zalloc(1, sizeof(*a)) : NULL;
+
+    if (full != NULL) {
+        full->refusals++;
+    } else if (tight != NULL) {
+        tight->evictions++;
+    }
 
     if (a == NULL) {
         env_close_socket(s->core->env, socket);
@@ -139,7 +168,8 @@ static void take(struct acceptor *acceptor, int socket, const struct env_address
     a->connection.request.peer = *peer;
     a->connection.request.local = *local;
     a->server = s;
-    a->is_over_limit = s->accepted.len >= http_server_connections_max(s);
+    connection_memory_charge(s->core, cost_of(s), peer);
+    a->is_over_limit = tight != NULL || s->accepted.len >= http_server_connections_max(s);
     a->pool_index = s->last_pool = choose_pool(s, a->is_over_limit);
     a->message.run = arrived;
     s->loads[a->pool_index]++;

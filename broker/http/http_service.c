@@ -17,8 +17,7 @@ enum {
     BORROWER_DESCRIPTOR_SHARE = 16,
     MEMORY_SHARE = 4,            /* and this part of the memory for Kafka requests, in addition */
     MEMORY_BYTES_MAX = 32 << 20, /* per core */
-    PROCESS_BYTES_PER_TLS_CONNECTION = 256 << 10,    /* a connection uses about a tenth of that */
-    PROCESS_BYTES_PER_WAITING_CONNECTION = 16 << 10, /* a long poll uses about a quarter of that */
+
 };
 
 struct http_service_listener {
@@ -128,15 +127,7 @@ static void serve(struct http_request *rq)
 
 static size_t connections_wanted(const struct node *n, const struct http_service *service)
 {
-    size_t count = (size_t)config_i64(n->config, service->connections_max);
-
-    if (config_text(n->config, service->logins.tls_listener).len > 0) {
-        count = MIN(count, (size_t)(n->options.memory_bytes / PROCESS_BYTES_PER_TLS_CONNECTION));
-    } else if (service->borrows_descriptors) {
-        count =
-            MIN(count, (size_t)(n->options.memory_bytes / PROCESS_BYTES_PER_WAITING_CONNECTION));
-    }
-    return MAX(count, (size_t)1);
+    return (size_t)MAX(config_i64(n->config, service->connections_max), (int64_t)1);
 }
 
 size_t http_service_descriptors(const struct node *n, const struct http_service *service)

@@ -10,6 +10,7 @@
 #include "broker/image/schema_store.h"
 #include "broker/partition/machine.h"
 #include "broker/registry/registry_service.h"
+#include "broker/telemetry/telemetry_core.h"
 
 enum {
     MIB = 1 << 20,
@@ -19,6 +20,9 @@ enum {
 
 size_t memory_allowed_bytes(const struct core *c, enum memory_kind kind)
 {
+    if (kind == MEMORY_TELEMETRY) {
+        return telemetry_bytes_max(c);
+    }
     if (kind == MEMORY_SCHEMAS) {
         return registry_stored_bytes_max(c);
     }

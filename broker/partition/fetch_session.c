@@ -3,10 +3,12 @@
  * SHAPE    A session keeps its topics (a name once, however many partitions) and its partitions, each in a map
  *          and the partitions also in their order. Sessions are in a map by id and in order of last use.
  * IDS      Random, with the core's index in the low bits, so that no other core ever has the same one.
- * EVICTION max.incremental.fetch.session.cache.slots are shared out among the cores. A new session takes the
+ * EVICTION max.incremental.fetch.session.cache.slots count for the node. Without a slot, a new session takes, on its core, the
  *          place of one that nobody used for two minutes, else of the smallest one older than two minutes if
  *          that is smaller than the new one; else it is refused.
- * LIMITS   FETCH_SESSION_PARTITIONS_MAX of all sessions of a core together.
+ * MEMORY   A consumer works without a session, but a share consumer does not. So fetch sessions stop growing at GROWTH_PERCENT of
+ *          MEMORY_SESSIONS, and above EVICTION_PERCENT the least recently used ones are dropped.
+ * LIMITS   FETCH_SESSION_PARTITIONS_MAX in one session.
  * OWNER    The core.
  */
 #include "broker/partition/fetch_session.h"
@@ -19,6 +21,13 @@ enum {
     EVICTION_US = 120 * 1000 * 1000,
     FETCH_SESSION_PARTITIONS_MAX = 1 << 16,
     ID_TRIES_MAX = 8,
+    GROWTH_PERCENT = 85,
+    EVICTION_PERCENT = 92,
+    MEMORY_CHECK_US = 5 * 1000 * 1000,
+    OVERHEAD_BYTES = 32, /* of one allocation, in the allocator and in a map */
+    PARTITION_BYTES = sizeof(struct session_partition) + OVERHEAD_BYTES,
+    TOPIC_BYTES = sizeof(struct session_topic) + OVERHEAD_BYTES,
+    SESSION_BYTES = 2 * sizeof(struct fetch_session), /* with its smallest maps */
 };
 static_assert((CORE_COUNT_MAX & (CORE_COUNT_MAX - 1)) == 0,
               "a core's index is the low bits of an id");
@@ -26,11 +35,32 @@ static_assert((CORE_COUNT_MAX & (CORE_COUNT_MAX - 1)) == 0,
 struct fetch_sessions {
     struct core *core;
     uint64_t seed;
-    size_t slots;
-    size_t partitions; /* of all sessions */
+    size_t slots; /* of the node */
+    struct memory_account *memory;
+    struct timer memory_timer; /* pending while there are sessions */
     struct map by_id;
     struct list by_age; /* used longest ago first */
 };
+
+/* Drops idle sessions while slots or memory are short, and others too if memory is nearly full. */
+static void check_memory(struct timer *t)
+{
+    struct fetch_sessions *s = CONTAINER_OF(t, struct fetch_sessions, memory_timer);
+
+    list_for_each (&s->by_age, link) {
+        struct fetch_session *one = CONTAINER_OF(link, struct fetch_session, age);
+        bool is_idle = s->core->now_us - one->used_us > EVICTION_US;
+        bool lacks_memory =
+            memory_excess(s->memory, is_idle ? GROWTH_PERCENT / 2 : EVICTION_PERCENT) > 0;
+
+        if (!lacks_memory && !(is_idle && s->core->node->fetch_session_count >= s->slots)) {
+            core_timer(s->core, t, MEMORY_CHECK_US);
+            return;
+        }
+        s->memory->evictions += lacks_memory;
+        fetch_session_drop(s, one);
+    }
+}
 
 struct fetch_sessions *fetch_sessions_of(struct core *c)
 {
@@ -44,12 +74,11 @@ struct fetch_sessions *fetch_sessions_of(struct core *c)
         return NULL;
     }
 
-    int64_t slots = config_i64(c->config, CONFIG_MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS);
-    int cores = node_core_count(c->node);
-
     s->core = c;
+    s->memory = &c->memory[MEMORY_SESSIONS];
+    s->memory_timer.fire = check_memory;
     s->seed = env_random(c->env);
-    s->slots = (size_t)(slots / cores + (c->index < slots % cores ? 1 : 0));
+    s->slots = (size_t)config_i64(c->config, CONFIG_MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS);
     list_init(&s->by_age);
     c->partitions.fetch_sessions = s;
     return s;
@@ -66,6 +95,7 @@ void fetch_sessions_free(struct core *c)
     list_for_each (&s->by_age, link) {
         fetch_session_drop(s, CONTAINER_OF(link, struct fetch_session, age));
     }
+    timer_wheel_cancel(&c->timers, &s->memory_timer);
     map_deinit(&s->by_id);
     mem_free(s);
 }
@@ -114,6 +144,7 @@ static struct session_topic *add_topic(struct fetch_session *one, const struct t
         memcpy(name, key->name.at, key->name.len);
     }
     *t = (struct session_topic){.id = key->id, .name = {name, key->name.len}};
+    one->bytes += TOPIC_BYTES + key->name.len;
     map_add(&one->topics, topic_hash(one, key), &t->link);
     return t;
 }
@@ -122,6 +153,7 @@ static void drop_topic_if_empty(struct fetch_session *one, struct session_topic 
 {
     if (t->partitions == 0) {
         map_remove(&one->topics, &t->link);
+        one->bytes -= TOPIC_BYTES + t->name.len;
         mem_free(t);
     }
 }
@@ -161,6 +193,7 @@ static void drop_partition(struct fetch_session *one, struct session_partition *
     map_remove(&one->partitions, &p->link);
     list_remove(&one->order, &p->order);
     mem_free(p);
+    one->bytes -= PARTITION_BYTES;
     t->partitions--;
     drop_topic_if_empty(one, t);
 }
@@ -172,8 +205,7 @@ static void take_question(struct session_partition *p, const struct fetch_reques
 }
 
 /* Adds the partition, or changes what is asked of it. */
-static enum err put(struct fetch_sessions *s, struct fetch_session *one,
-                    const struct session_entry *entry)
+static enum err put(struct fetch_session *one, const struct session_entry *entry)
 {
     struct topic_key key = {entry->topic, entry->topic_id};
     struct session_topic *t = find_topic(one, &key);
@@ -188,7 +220,8 @@ static enum err put(struct fetch_sessions *s, struct fetch_session *one,
     struct session_partition *p = find_partition(one, t, entry->question->partition);
 
     if (p == NULL) {
-        p = s->partitions < FETCH_SESSION_PARTITIONS_MAX ? mem_zalloc(1, sizeof(*p)) : NULL;
+        p = fetch_session_len(one) < FETCH_SESSION_PARTITIONS_MAX ? mem_zalloc(1, sizeof(*p))
+                                                                  : NULL;
         if (p == NULL) {
             drop_topic_if_empty(one, t);
             return fail(ERR_LIMIT, "out of memory for a partition of a fetch session");
@@ -198,7 +231,7 @@ static enum err put(struct fetch_sessions *s, struct fetch_session *one,
         list_add_last(&one->order, &p->order);
         p->high_watermark = entry->high_watermark;
         p->log_start = entry->log_start;
-        s->partitions++;
+        one->bytes += PARTITION_BYTES;
         t->partitions++;
     }
     take_question(p, entry->question);
@@ -223,14 +256,19 @@ static void enter(struct fetch_sessions *s, struct fetch_session *one)
 {
     map_add(&s->by_id, map_hash_u64((uint32_t)one->id, s->seed), &one->link);
     list_add_last(&s->by_age, &one->age);
-    s->partitions += fetch_session_len(one);
+    s->core->node->fetch_session_count++;
+    memory_charge(s->memory, one->bytes);
+    if (!timer_pending(&s->memory_timer)) {
+        core_timer(s->core, &s->memory_timer, MEMORY_CHECK_US);
+    }
 }
 
 static void leave(struct fetch_sessions *s, struct fetch_session *one)
 {
     map_remove(&s->by_id, &one->link);
     list_remove(&s->by_age, &one->age);
-    s->partitions -= fetch_session_len(one);
+    s->core->node->fetch_session_count--;
+    memory_release(s->memory, one->bytes);
 }
 
 static void session_free(struct fetch_session *one)
@@ -292,7 +330,7 @@ static int32_t free_id(struct fetch_sessions *s)
 
 static bool make_room(struct fetch_sessions *s, size_t len)
 {
-    if (s->by_age.len < s->slots) {
+    if (s->core->node->fetch_session_count < s->slots) {
         return true;
     }
 
@@ -304,10 +342,19 @@ static bool make_room(struct fetch_sessions *s, size_t len)
     return other != NULL;
 }
 
+static bool may_grow(struct fetch_sessions *s, size_t bytes)
+{
+    bool has_room =
+        memory_excess(s->memory, GROWTH_PERCENT) == 0 && bytes <= memory_room(s->memory);
+
+    s->memory->refusals += !has_room;
+    return has_room;
+}
+
 struct fetch_session *fetch_session_new(struct fetch_sessions *s, bool topic_ids,
                                         const struct session_entry *entries, int32_t count)
 {
-    if (!make_room(s, (size_t)count)) {
+    if (!make_room(s, (size_t)count) || !may_grow(s, (size_t)count * PARTITION_BYTES)) {
         return NULL;
     }
 
@@ -323,18 +370,18 @@ struct fetch_session *fetch_session_new(struct fetch_sessions *s, bool topic_ids
     one->created_us = one->used_us = s->core->now_us;
     list_init(&one->order);
     one->seed = s->seed;
-    enter(s, one);
+    one->bytes = SESSION_BYTES;
     for (int32_t i = 0; i < count; i++) {
-        if (put(s, one, &entries[i]) != OK) {
-            fetch_session_drop(s, one);
+        if (put(one, &entries[i]) != OK) {
+            session_free(one);
             return NULL;
         }
     }
+    enter(s, one);
     return one;
 }
 
-static void forget(struct fetch_sessions *s, struct fetch_session *one,
-                   const struct fetch_request_forgotten_topic *in)
+static void forget(struct fetch_session *one, const struct fetch_request_forgotten_topic *in)
 {
     for (int32_t i = 0; i < in->partitions.len; i++) {
         /* Looked up each time: it goes with its last partition. */
@@ -344,34 +391,45 @@ static void forget(struct fetch_sessions *s, struct fetch_session *one,
 
         if (p != NULL) {
             drop_partition(one, p);
-            s->partitions--;
         }
     }
+}
+
+static enum err apply_request(struct fetch_session *one, const struct fetch_request *in)
+{
+    for (int32_t i = 0; i < in->topics.len; i++) {
+        const struct fetch_request_topic *topic = &in->topics.at[i];
+
+        for (int32_t j = 0; j < topic->partitions.len; j++) {
+            TRY(put(one, &(struct session_entry){.topic = topic->topic,
+                                                 .topic_id = topic->topic_id,
+                                                 .question = &topic->partitions.at[j],
+                                                 .high_watermark = -1,
+                                                 .log_start = -1}));
+        }
+    }
+    for (int32_t i = 0; i < in->forgotten_topics_data.len; i++) {
+        forget(one, &in->forgotten_topics_data.at[i]);
+    }
+    return OK;
 }
 
 enum err fetch_session_update(struct fetch_sessions *s, struct fetch_session *one,
                               const struct fetch_request *in)
 {
+    size_t before = one->bytes;
+    enum err e = apply_request(one, in);
+
     one->epoch = one->epoch == INT32_MAX ? 1 : one->epoch + 1;
     one->used_us = s->core->now_us;
     list_remove(&s->by_age, &one->age);
     list_add_last(&s->by_age, &one->age);
-    for (int32_t i = 0; i < in->topics.len; i++) {
-        const struct fetch_request_topic *topic = &in->topics.at[i];
-
-        for (int32_t j = 0; j < topic->partitions.len; j++) {
-            TRY(put(s, one,
-                    &(struct session_entry){.topic = topic->topic,
-                                            .topic_id = topic->topic_id,
-                                            .question = &topic->partitions.at[j],
-                                            .high_watermark = -1,
-                                            .log_start = -1}));
-        }
+    if (e == OK && one->bytes > before && !may_grow(s, one->bytes - before)) {
+        e = fail(ERR_LIMIT, "the memory for fetch sessions is full");
     }
-    for (int32_t i = 0; i < in->forgotten_topics_data.len; i++) {
-        forget(s, one, &in->forgotten_topics_data.at[i]);
-    }
-    return OK;
+    s->memory->bytes += one->bytes - before;
+    memory_settle(s->memory);
+    return e;
 }
 
 bool fetch_session_note(struct fetch_session *one, struct session_partition *p,
@@ -413,8 +471,7 @@ static void move_put(struct core *to, void *state)
     struct fetch_session *one = state;
     size_t len = fetch_session_len(one);
 
-    if (s == NULL || fetch_session_find(s, one->id) != NULL ||
-        s->partitions + len > FETCH_SESSION_PARTITIONS_MAX || !make_room(s, len)) {
+    if (s == NULL || fetch_session_find(s, one->id) != NULL || !make_room(s, len)) {
         session_free(one);
         return;
     }

@@ -41,6 +41,7 @@ struct fetch_session {
     struct map topics, partitions;
     struct list order; /* struct session_partition: who got bytes last comes last */
     uint64_t created_us, used_us;
+    size_t bytes; /* charged to MEMORY_SESSIONS */
 };
 
 /* What is asked of one partition, and what it was told. */

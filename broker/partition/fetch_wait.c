@@ -14,14 +14,12 @@
  * MEMORY   A round reads only with an allowance (broker/core/fetch_memory.h). Without one it still visits its parts, so that
  *          errors are reported and a fetch with nothing to read waits as usual. If there are records, it queues for memory.
  * REMOTE   A fetch that has nothing yet because of a download waits for up to remote.fetch.max.wait.ms, whatever it asked for.
- * TIME     One timer: the deadline, or sooner to see whether the client has gone or the node stops.
+ * TIME     One timer: the deadline, or sooner to see whether the client has gone, memory is short or the node stops.
  * OWNER    The request's core.
  */
 #include "broker/partition/fetch_wait.h"
 
 #include "broker/image/config_view.h"
-
-enum { LOOK_UP_US = 1000 * 1000 };
 
 static void decide(struct fetch *f);
 static void pump(struct fetch *f);
@@ -146,7 +144,17 @@ static void set_timer(struct fetch *f)
 {
     uint64_t now = f->rq->core->now_us;
 
-    request_timer(f->rq, &f->timer, MIN(f->deadline_us - now, LOOK_UP_US));
+    request_timer(f->rq, &f->timer, MIN(f->deadline_us - now, REQUEST_WAIT_CHECK_US));
+}
+
+/* Call only before the deadline. */
+static bool has_memory_to_wait(struct fetch *f)
+{
+    if (request_may_wait(f->rq)) {
+        return true;
+    }
+    request_end_wait_early(f->rq, f->deadline_us - f->rq->core->now_us);
+    return false;
 }
 
 static void timer_fired(struct timer *t)
@@ -155,7 +163,7 @@ static void timer_fired(struct timer *t)
 
     ASSERT(f->state == FETCH_WAITING);
     if (f->rq->core->now_us >= f->deadline_us || request_abandoned(f->rq) ||
-        f->rq->core->stopping) {
+        f->rq->core->stopping || !has_memory_to_wait(f)) {
         f->deadline_us = 0;
         start_round(f);
     } else {
@@ -261,7 +269,7 @@ static void decide(struct fetch *f)
     fetch_memory_finish(rq->core, &f->claim, f->bytes);
     extend_for_downloads(f);
     if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us &&
-        available_bytes(f) < f->bytes_min) {
+        available_bytes(f) < f->bytes_min && has_memory_to_wait(f)) {
         start_wait(f);
         return;
     }
@@ -285,6 +293,7 @@ void fetch_start(struct fetch *f)
             request_uses_partition(f->rq, &part->op.topic_id, part->op.partition);
         }
     }
+    request_charge(f->rq);
     request_hold(f->rq);
     start_round(f);
 }

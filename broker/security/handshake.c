@@ -10,7 +10,6 @@
 #include "broker/security/handshake.h"
 
 #include "base/mem.h"
-#include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/security/login.h"
 #include "broker/security/node_tls.h"
@@ -20,8 +19,8 @@
 
 enum {
     HANDSHAKE_BYTES = 64 << 10, /* memory that OpenSSL holds during one handshake */
-    MEMORY_PART = 4,            /* handshakes may use 1/4 of a core's request memory */
-    BEGUN_MIN = 16,
+    NODE_BEGUN_MIN = 32,        /* even if the memory for TLS is full */
+    MEMORY_PART = 8,            /* of the memory for TLS, which handshakes may use */
     BEGUN_MAX = 1024,
     REASON_BYTES = 256,
 };
@@ -56,7 +55,7 @@ struct handshakes {
     struct list all, over;
     struct timer release_timer;                          /* pending while `over` is not empty */
     struct list queued_begun, queued_new, waiting_begun; /* oldest first */
-    size_t begun, begun_max;
+    size_t begun, begun_min, begun_max;
     int running;
     struct timer timer; /* pending while new handshakes wait for a stalled one to be closed */
 };
@@ -151,6 +150,7 @@ static void finish(struct handshake *h, enum err e, const char *reason)
 
     set_state(h, OVER, &c->handshakes->over);
     c->handshakes->begun -= h->has_begun;
+    memory_release(&c->memory[MEMORY_TLS], h->has_begun ? HANDSHAKE_BYTES : 0);
     if (e != OK || h->is_cancelled) {
         transport_close(&h->transport);
     }
@@ -176,6 +176,7 @@ static void submit(struct handshake *h)
     if (is_accepted(h)) {
         c->handshakes->running++;
         c->handshakes->begun += !h->has_begun;
+        memory_charge(&c->memory[MEMORY_TLS], h->has_begun ? 0 : HANDSHAKE_BYTES);
         h->has_begun = true;
     }
     h->job = (struct core_job){.job = {.run = run_step, .home = c->poller}, .done = step_done};
@@ -188,7 +189,9 @@ static bool make_room(struct handshakes *hs)
 {
     struct handshake *oldest = first_of(&hs->waiting_begun);
 
-    if (hs->begun < hs->begun_max) {
+    if (hs->begun < hs->begun_min ||
+        (hs->begun < hs->begun_max &&
+         memory_room(&hs->core->memory[MEMORY_TLS]) >= HANDSHAKE_BYTES)) {
         return true;
     }
     if (oldest != NULL && hs->core->now_us - oldest->waits_since_us >= HANDSHAKE_SILENT_US) {
@@ -266,14 +269,17 @@ static void step_done(struct core *c, struct core_job *job)
 
 static enum err handshakes_open(struct core *c)
 {
-    size_t fit = memory_shares_beside(c->node, 0).request_bytes / MEMORY_PART / HANDSHAKE_BYTES;
+    size_t cores = (size_t)c->node->core_count;
+    size_t fit = memory_budget_limit_max(&c->node->memory, MEMORY_TLS) / MEMORY_PART /
+                 HANDSHAKE_BYTES / cores;
     struct handshakes *hs = mem_zalloc(1, sizeof(*hs));
 
     if (hs == NULL) {
         return fail(ERR_NOMEM, "out of memory for handshakes");
     }
     hs->core = c;
-    hs->begun_max = MIN(MAX(fit, (size_t)BEGUN_MIN), (size_t)BEGUN_MAX);
+    hs->begun_min = MAX(NODE_BEGUN_MIN / cores, (size_t)HANDSHAKE_STEPS_MAX);
+    hs->begun_max = MIN(fit, (size_t)BEGUN_MAX);
     hs->timer.fire = timer_fired;
     hs->release_timer.fire = release_over;
     c->handshakes = hs;

@@ -4,7 +4,7 @@
  * handshake owns the socket until it ends. The core polls the socket, and each step runs as a job on a lane (a pool of helper
  * threads).
  *
- * LIMITS  Each core runs at most HANDSHAKE_STEPS_MAX steps for accepted connections at a time. The core's memory budget limits how
+ * LIMITS  Each core runs at most HANDSHAKE_STEPS_MAX steps for accepted connections at a time. The memory for TLS limits how
  *         many accepted connections may have TLS state, and the others are queued. While any are queued, a handshake that has been
  *         silent for HANDSHAKE_SILENT_US is closed. The caller sets the overall timeout.
  * OWNER   The core that started the handshake.

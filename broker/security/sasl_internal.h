@@ -53,9 +53,10 @@ struct sasl_server {
 struct sasl_session {
     struct core *core;
     const struct sasl_offer *offer;
-    struct arena arena; /* memory of the current authentication exchange */
-    int round;          /* tokens received before this one */
-    bool is_repeated;   /* this is a re-authentication */
+    struct arena arena;   /* memory of the current authentication exchange */
+    size_t charged_bytes; /* the part of the arena that is charged to MEMORY_CONNECTIONS */
+    int round;            /* tokens received before this one */
+    bool is_repeated;     /* this is a re-authentication */
     bool changes_mechanism;
     bool failure_reported;
     bool

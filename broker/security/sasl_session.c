@@ -20,6 +20,7 @@
 enum {
     ARENA_BYTES_MAX = 1 << 20,
     TOKEN_BYTES_MAX = 96 << 10,
+    PREPAID_BYTES = 3 << 10, /* of the arena; the listener has charged them with the connection */
     LOGGED_NAME_BYTES_MAX = 128,
     WAITING_MAX = 256,
     THROTTLED_MAX = 1024, /* most throttled logins per core */
@@ -35,6 +36,9 @@ static void exchange_reset(struct sasl_session *s)
 {
     struct sasl_session kept = {.core = s->core, .offer = s->offer};
 
+    if (s->charged_bytes > 0) {
+        memory_release(&s->core->memory[MEMORY_CONNECTIONS], s->charged_bytes);
+    }
     kerberos_close(s->gssapi.kerberos);
     arena_deinit(&s->arena);
     crypto_wipe(s, sizeof(*s));
@@ -145,6 +149,15 @@ void sasl_session_report_failure(struct sasl_session *s, const char *cause)
 
 void sasl_session_continue(struct sasl_session *s, struct bytes reply)
 {
+    struct memory_account *memory = &s->core->memory[MEMORY_CONNECTIONS];
+    size_t more = s->arena.bytes - MIN(s->arena.bytes, PREPAID_BYTES + s->charged_bytes);
+
+    if (!memory_try_charge(memory, more)) {
+        memory->refusals++;
+        sasl_session_abort(s, "the memory for connections is full; the client should try again");
+        return;
+    }
+    s->charged_bytes += more;
     s->out->auth_bytes = arena_copy(s->rq->arena, reply);
     s->round++;
     step_end(s, false);

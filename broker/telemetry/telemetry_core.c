@@ -22,7 +22,7 @@ struct telemetry_core {
     struct list reporting; /* clients with metrics, in order of their first push */
     struct list silent;    /* clients without metrics, in order of their last request */
     uint64_t seed;
-    size_t bytes, points_bytes, bytes_max; /* `bytes` includes `points_bytes` */
+    size_t bytes;
     struct client_subscriptions subscriptions;
     uint64_t generation;
     uint64_t next_warning_us;
@@ -39,7 +39,7 @@ int telemetry_core_of(const struct core *c, struct uuid id)
     return (int)(hash_of(id, 0) % (uint64_t)node_core_count(c->node));
 }
 
-static size_t memory_share(const struct core *c)
+size_t telemetry_bytes_max(const struct core *c)
 {
     uint64_t bytes = (uint64_t)config_i64(c->config, CONFIG_WEIR_TELEMETRY_MEMORY_BYTES);
 
@@ -47,7 +47,7 @@ static size_t memory_share(const struct core *c)
         bytes = MIN(c->node->options.memory_bytes / DEFAULT_MEMORY_DIVISOR,
                     (uint64_t)DEFAULT_MEMORY_BYTES_MAX);
     }
-    return (size_t)(bytes / (uint64_t)node_core_count(c->node));
+    return MIN((size_t)bytes, memory_budget_limit(&c->node->memory, MEMORY_TELEMETRY));
 }
 
 enum err telemetry_subscriptions(struct core *c, const struct client_subscriptions **out,
@@ -60,7 +60,8 @@ enum err telemetry_subscriptions(struct core *c, const struct client_subscriptio
             return fail(ERR_NOMEM, "no memory for client telemetry");
         }
         t->seed = env_random(c->env);
-        t->bytes_max = memory_share(c);
+        c->memory[MEMORY_TELEMETRY].chunk_bytes =
+            0; /* the limit may be smaller than a chunk, and pushes are rare */
         c->telemetry = t;
     }
     if (!t->is_current) {
@@ -79,7 +80,8 @@ enum err telemetry_subscriptions(struct core *c, const struct client_subscriptio
 static void update_gauges(struct core *c)
 {
     c->stats.telemetry_clients = c->telemetry->clients.len;
-    c->stats.telemetry_bytes = c->telemetry->bytes;
+    c->stats.telemetry_bytes = c->memory[MEMORY_TELEMETRY].bytes = c->telemetry->bytes;
+    memory_settle(&c->memory[MEMORY_TELEMETRY]);
 }
 
 static void forget(struct telemetry_client *client)
@@ -101,16 +103,23 @@ static void expire(struct timer *timer)
     forget(CONTAINER_OF(timer, struct telemetry_client, expiry));
 }
 
-/* Evicts silent clients until `bytes` more fit. Returns false if they still do not. */
-static bool make_room(struct telemetry_core *t, size_t bytes)
+static bool fits(const struct core *c, size_t bytes)
 {
-    list_for_each (&t->silent, link) {
-        if (t->bytes + bytes <= t->bytes_max) {
+    return memory_budget_used(&c->node->memory, MEMORY_TELEMETRY) + bytes <= telemetry_bytes_max(c);
+}
+
+/* Evicts silent clients until `bytes` more fit. Returns false if they still do not. */
+static bool make_room(struct core *c, size_t bytes)
+{
+    update_gauges(c);
+    list_for_each (&c->telemetry->silent, link) {
+        if (fits(c, bytes)) {
             break;
         }
+        c->memory[MEMORY_TELEMETRY].evictions++;
         forget(CONTAINER_OF(link, struct telemetry_client, link));
     }
-    return t->bytes + bytes <= t->bytes_max;
+    return fits(c, bytes);
 }
 
 static struct bytes kept_part(struct bytes text)
@@ -133,9 +142,10 @@ static struct telemetry_client *add_client(struct core *c, const struct telemetr
     struct bytes client_id = kept_part(who->client_id), software = kept_part(who->software),
                  principal = kept_part(who->principal);
     size_t bytes = sizeof(struct telemetry_client) + client_id.len + software.len + principal.len;
-    struct telemetry_client *client = make_room(t, bytes) ? mem_zalloc(1, bytes) : NULL;
+    struct telemetry_client *client = make_room(c, bytes) ? mem_zalloc(1, bytes) : NULL;
 
     if (client == NULL) {
+        c->memory[MEMORY_TELEMETRY].refusals++;
         return NULL;
     }
     uint8_t *strings = (uint8_t *)(client + 1);
@@ -150,6 +160,7 @@ static struct telemetry_client *add_client(struct core *c, const struct telemetr
     map_add(&t->clients, hash_of(who->id, t->seed), &client->by_id);
     list_add_last(&t->silent, &client->link);
     t->bytes += bytes;
+    memory_user_adds(&c->memory[MEMORY_TELEMETRY], MEMORY_USER_CLIENT, client_id, bytes);
     update_gauges(c);
     return client;
 }
@@ -198,7 +209,7 @@ void telemetry_client_store(struct telemetry_client *client, struct client_metri
     struct telemetry_core *t = c->telemetry;
 
     t->bytes -= client->metrics.points_bytes;
-    t->points_bytes -= client->metrics.points_bytes;
+    c->node->telemetry_points_bytes -= client->metrics.points_bytes;
     client_metrics_drop_points(&client->metrics);
     if (client->has_metrics != (metrics != NULL)) {
         list_remove(client->has_metrics ? &t->reporting : &t->silent, &client->link);
@@ -206,16 +217,21 @@ void telemetry_client_store(struct telemetry_client *client, struct client_metri
         list_add_last(client->has_metrics ? &t->reporting : &t->silent, &client->link);
     }
     if (metrics != NULL) {
-        if (t->points_bytes + metrics->points_bytes >
-                t->bytes_max - t->bytes_max / SUMMARIES_DIVISOR ||
-            !make_room(t, metrics->points_bytes)) {
+        size_t max = telemetry_bytes_max(c);
+
+        if (c->node->telemetry_points_bytes + metrics->points_bytes >
+                max - max / SUMMARIES_DIVISOR ||
+            !make_room(c, metrics->points_bytes)) {
+            c->memory[MEMORY_TELEMETRY].refusals++;
             client_metrics_drop_points(metrics);
             metrics->problem = PUSH_NO_MEMORY;
         }
         client->metrics = *metrics;
         client->pushed_us = c->now_us;
         t->bytes += metrics->points_bytes;
-        t->points_bytes += metrics->points_bytes;
+        c->node->telemetry_points_bytes += metrics->points_bytes;
+        memory_user_adds(&c->memory[MEMORY_TELEMETRY], MEMORY_USER_CLIENT,
+                         client->identity.client_id, metrics->points_bytes);
     }
     update_gauges(c);
 }

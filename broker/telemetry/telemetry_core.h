@@ -3,8 +3,8 @@
  * An instance belongs to the core that its id hashes to, so it stays in place when its connection moves. It is forgotten after three
  * push intervals without a request, but not before a minute has passed.
  *
- * Each core may use its share of weir.telemetry.memory.bytes. Points may fill three quarters of it, so that the summaries of many more
- * clients still fit. When the share is full, the oldest instance without metrics is evicted. An instance with metrics is never evicted.
+ * All cores share weir.telemetry.memory.bytes. Points may fill three quarters of it, so that the summaries of many more
+ * clients still fit. When it is full, the core's oldest instance without metrics is evicted. An instance with metrics is never evicted.
  */
 #pragma once
 
@@ -44,6 +44,9 @@ struct telemetry_client {
     struct timer expiry;
     size_t bytes; /* size of this struct and its strings */
 };
+
+/* The memory that all cores together may use now. */
+size_t telemetry_bytes_max(const struct core *c);
 
 /* Returns the index of the core that owns the instance. */
 int telemetry_core_of(const struct core *c, struct uuid id);

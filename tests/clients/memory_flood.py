@@ -59,6 +59,7 @@ class LimitedNode(Node):
         self.limit_bytes, self.metrics_port = limit_bytes, free_port()
         super().__init__(f"weir.metrics.listener=127.0.0.1:{self.metrics_port}", "group.initial.rebalance.delay.ms=0", *settings,
                          program=RELEASE)
+        self.settings = tuple(setting.replace("{at}", self.at) for setting in self.settings)  # for more listeners
         self.before = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
 
     def peak_bytes(self):

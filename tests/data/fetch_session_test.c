@@ -1,4 +1,5 @@
 /* tests/data/fetch_session_test.c: incremental fetches (KIP-227). */
+#include "broker/partition/fetch_session.h"
 #include "tests/data/rig.h"
 
 static const int64_t at_zero[8] = {0};
@@ -389,4 +390,25 @@ TEST(a_session_moves_to_another_core_with_its_partitions)
     state.kind->put(NULL, state.kind->take(&rig->cores[1], state.id));
     check_error(rig, 12, next(rig, state.id, 2), KAFKA_FETCH_SESSION_ID_NOT_FOUND);
     rig_end(rig);
+}
+
+TEST(one_core_may_use_all_slots_and_evicts_when_other_state_grows)
+{
+    enum { SLOTS = 1000, STATE_BYTES = 4 << 20 };
+    struct rig *rig = rig_new(arena, 2);
+    struct memory_account *sessions = &rig->cores[0].memory[MEMORY_SESSIONS], groups;
+    struct memory_budget budget;
+
+    memory_budget_init(&budget, STATE_BYTES, STATE_BYTES, 2);
+    memory_account_open(sessions, &budget, MEMORY_SESSIONS);
+    memory_account_open(&groups, &budget, MEMORY_GROUPS);
+    for (int i = 0; i <= SLOTS; i++) {
+        CHECK_EQ(fetch_session_new(fetch_sessions_of(&rig->cores[0]), false, NULL, 0) != NULL,
+                 i < SLOTS);
+    }
+    memory_charge(&groups, STATE_BYTES);
+    rig_wait(rig, UINT64_C(6) * US_PER_S);
+    CHECK(sessions->evictions > 0 && sessions->bytes > 0 && memory_room(sessions) > 0);
+    rig_end(rig);
+    CHECK_EQ(sessions->bytes, 0);
 }

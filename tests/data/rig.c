@@ -136,10 +136,10 @@ void rig_end(struct rig *rig)
             }
         }
         partitions_close(c);
+        fetch_sessions_free(c);
         CHECK_EQ(c->timers.len, 0);
         CHECK_EQ(c->fetch_memory.lent_bytes, 0);
         CHECK_EQ(c->fetch_memory.allowance_count, 0);
-        fetch_sessions_free(c);
         compression_free(c->compression);
     }
     image_unref(rig->image);

@@ -113,3 +113,26 @@ TEST(so_many_are_served_at_a_time)
     CHECK_EQ(budget_serve(&b, 2), 2);
     CHECK_EQ(budget_serve(&b, 2), 1);
 }
+
+TEST(one_of_many_cores_holds_as_much_as_one_of_two_but_not_all_at_once)
+{
+    enum { CORES = 32, SHARE = 1 << 20, NODE = CORES * SHARE };
+    struct memory_account *accounts = ARENA_ARRAY(arena, struct memory_account, CORES);
+    struct budget *b = ARENA_ARRAY(arena, struct budget, CORES);
+    struct memory_budget node;
+    int large_count = 0;
+
+    memory_budget_init(&node, (size_t)4 * NODE, NODE, CORES);
+    for (int i = 0; i < CORES; i++) {
+        memory_account_open(&accounts[i], &node, MEMORY_REQUESTS);
+        b[i] = (struct budget){.bytes_max = SHARE, .account = &accounts[i], .node_bytes_max = NODE};
+    }
+    for (int i = 0; i < CORES; i++) {
+        CHECK_EQ(budget_take(&b[0], SHARE), i < CORES / 2 - 1);
+    }
+    for (int i = 1; i < CORES; i++) {
+        large_count += budget_take(&b[i], NODE);
+    }
+    CHECK_EQ(large_count, 1);
+    CHECK(budget_take(&b[CORES - 1], SHARE));
+}

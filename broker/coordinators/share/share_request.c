@@ -66,6 +66,11 @@ static void called(struct share_call *call)
     struct share_request *r = CONTAINER_OF(call, struct share_request, call);
     int32_t shown = 0;
 
+    timer_wheel_cancel(&call->core->timers, &r->timer);
+    if (r->lost_wait_us > 0 && call->record_count == 0) {
+        request_end_wait_early(r->rq, r->lost_wait_us);
+    }
+
     share_session_leave(&r->fetch);
     for (int32_t i = 0; i < r->count; i++) {
         struct share_target *t = &r->targets[i];
@@ -179,12 +184,38 @@ static void make_parts(struct share_request *r)
     }
 }
 
+static void check_wait(struct timer *t)
+{
+    struct share_request *r = CONTAINER_OF(t, struct share_request, timer);
+
+    if (request_may_wait(r->rq)) {
+        request_timer(r->rq, t, REQUEST_WAIT_CHECK_US);
+    } else {
+        r->lost_wait_us = r->call.wait_us;
+        share_call_stop_waiting(&r->call);
+    }
+}
+
+static void charge_call(struct share_request *r)
+{
+    request_charge(r->rq);
+    if (r->call.wait_us > 0 && !request_may_wait(r->rq)) {
+        r->lost_wait_us = r->call.wait_us;
+        r->call.wait_us = 0;
+    } else if (r->call.wait_us > REQUEST_WAIT_CHECK_US) {
+        r->timer.fire = check_wait;
+        request_timer(r->rq, &r->timer, REQUEST_WAIT_CHECK_US);
+    }
+}
+
 /* `session` is NULL if it is on another core, or has been closed by this request. */
 static void start_call(struct share_request *r, struct share_session *session)
 {
     struct request *rq = r->rq;
 
-    r->call.parts = ARENA_ARRAY(rq->arena, struct share_part, r->count);
+    if (r->call.parts == NULL) {
+        r->call.parts = ARENA_ARRAY(rq->arena, struct share_part, r->count);
+    }
     if (r->call.parts == NULL) {
         refuse(r, KAFKA_SHARE_SESSION_LIMIT_REACHED, BYTES_NULL);
         return;
@@ -207,6 +238,7 @@ static void start_call(struct share_request *r, struct share_session *session)
     if (session != NULL) {
         share_session_enter(session, &r->fetch, &r->call);
     }
+    charge_call(r);
     r->is_started = true;
     share_call_start(&r->call);
 }
@@ -305,8 +337,14 @@ static void continue_with(struct share_request *r, struct share_session *session
         if (session != NULL) {
             share_session_drop(session);
         }
+        uint64_t delay_us = MIN(r->call.wait_us, (uint64_t)LIMIT_WAIT_US_MAX);
+
+        if (!request_may_wait(r->rq)) {
+            request_end_wait_early(r->rq, delay_us);
+            delay_us = 0;
+        }
         r->timer.fire = limit_reached; /* delay the error, because clients retry at once */
-        request_timer(r->rq, &r->timer, MIN(r->call.wait_us, (uint64_t)LIMIT_WAIT_US_MAX));
+        request_timer(r->rq, &r->timer, delay_us);
     } else if (r->error != KAFKA_NONE) {
         refuse(r, r->error, BYTES_NULL);
     } else {
@@ -381,6 +419,9 @@ static void open_session(struct share_request *r, struct share_session *old)
         return;
     }
     r->lock_ms = share_session_lock_ms(s, r->rq->image);
+    /* Most of the request's memory. It must be counted before the core reads further requests. */
+    r->call.parts = ARENA_ARRAY(r->rq->arena, struct share_part, r->count);
+    request_charge(r->rq);
     r->collect = (struct core_collect){.visit = open_on_core, .done = open_done};
     core_collect_start(r->call.core, &r->collect);
 }

@@ -54,6 +54,7 @@ struct share_request {
     bool has_acks, has_session, is_started;
     struct share_session_fetch fetch;
     struct timer timer;
+    uint64_t lost_wait_us; /* the wait that was refused or ended for lack of memory */
 };
 
 /* Allocates a request with `count` zeroed targets. Returns NULL if the arena is exhausted. */

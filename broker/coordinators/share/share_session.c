@@ -10,9 +10,13 @@
 #include "broker/core/node.h"
 #include "broker/image/config_view.h"
 
+/* A release takes forty times the memory of its session, so sessions that close together wait for each other. */
+enum { RELEASING_BYTES_MAX = 1 << 20, RELEASE_RETRY_US = 10 * 1000 };
+
 struct share_sessions {
     struct map by_name;
-    struct list closing; /* sessions whose locks are being released */
+    struct list closing;    /* sessions whose locks are being released */
+    size_t releasing_bytes; /* of their calls */
     uint64_t seed;
 };
 
@@ -63,6 +67,11 @@ static size_t session_bytes(const struct share_session *s)
     return sizeof(*s) + s->group.len + s->member.len + (size_t)s->count * sizeof(*s->partitions);
 }
 
+static size_t release_bytes(const struct share_session *s)
+{
+    return (size_t)s->count * sizeof(struct share_part);
+}
+
 static void session_attach(struct share_session *s, struct core *c)
 {
     s->core = c;
@@ -95,6 +104,8 @@ static void session_free(struct share_session *s)
     if (s->release.parts != NULL) {
         share_call_end(&s->release);
         mem_free(s->release.parts);
+        s->core->share_sessions->releasing_bytes -= release_bytes(s);
+        memory_release(&s->core->memory[MEMORY_REQUESTS], release_bytes(s));
     }
     memory_release(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));
     detached_free(s);
@@ -172,6 +183,10 @@ static void release_due(struct timer *t)
         fetches_hurry(s); /* share_session_leave() restarts the timer */
         return;
     }
+    if (s->core->share_sessions->releasing_bytes >= RELEASING_BYTES_MAX) {
+        core_timer(s->core, t, RELEASE_RETRY_US);
+        return;
+    }
     struct share_part *parts = s->count == 0 ? NULL : mem_zalloc((size_t)s->count, sizeof(*parts));
     if (parts == NULL) {
         session_free(s); /* out of memory: the locks are left to expire */
@@ -183,6 +198,8 @@ static void release_due(struct timer *t)
         parts[i].request.release = true;
         parts[i].request.is_shutdown = s->core->parting || s->core->stopping;
     }
+    s->core->share_sessions->releasing_bytes += release_bytes(s);
+    memory_charge(&s->core->memory[MEMORY_REQUESTS], release_bytes(s));
     s->release = (struct share_call){.core = s->core,
                                      .group = s->group,
                                      .member = s->member,

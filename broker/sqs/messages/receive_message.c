@@ -5,6 +5,7 @@
  * LIMIT    A connection beyond the listener's limit holds up all others that wait to be accepted, so its poll does not wait.
  */
 #include "base/base64.h"
+#include "broker/core/client_memory.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/messages/message_operations.h"
 #include "broker/sqs/messages/message_request.h"
@@ -14,8 +15,9 @@
 enum {
     WAIT_SECONDS_MAX = 20,
     SELECTORS_MAX = 256,
-    /* A larger request is kept, so that the copies of its parameters count against the listener's memory. */
-    FORGOTTEN_REQUEST_BYTES_MAX = 2048,
+    /* Without memory, a small long poll still waits for a moment, because its client asks again at once. */
+    SHORT_WAIT_US = 500 * 1000,
+    SHORT_WAIT_BYTES_MAX = 8 << 10,
 };
 
 enum system_attribute {
@@ -53,6 +55,7 @@ struct receive {
     int64_t messages_max, visibility_seconds;
     uint64_t until_us;
     bool is_wait_refused;
+    size_t waiting_bytes; /* charged to MEMORY_WAITING_FETCHES */
     struct bytes attempt_id;
     uint32_t system_attributes; /* one bit for each enum system_attribute */
     struct bytes *selectors;    /* MessageAttributeNames */
@@ -137,9 +140,7 @@ static bool read_parameters(struct receive *r, const struct sqs_queue_record *qu
     r->is_wait_refused = call->is_over_limit && wait_seconds > 0;
     r->until_us = call->core->now_us + (r->is_wait_refused ? 0 : (uint64_t)wait_seconds * US_PER_S);
     r->has_parameters = true;
-    if (call->body.len <= FORGOTTEN_REQUEST_BYTES_MAX) {
-        sqs_call_forget_request(call);
-    }
+    sqs_call_forget_request(call);
     return !a->exhausted || sqs_fail_with(call, SQS_NO_MEMORY);
 }
 
@@ -336,7 +337,7 @@ static void received(struct queue_receive *op)
     } else if (op->count == 0 && r->is_wait_refused) {
         sqs_fail(call, SQS_THROTTLED,
                  "The node has no connection left for another long poll. See "
-                 "weir.sqs.connections.max and the limit on open files.");
+                 "weir.sqs.connections.max, the limit on open files and the memory limit.");
     } else if (op->is_full && op->wait_us == 0 && !r->is_fifo) {
         sqs_fail(call, SQS_OVER_LIMIT,
                  "The queue has too many messages in flight. Delete some, or wait for their "
@@ -351,6 +352,20 @@ static void received(struct queue_receive *op)
 
 /* ---- the request ---- */
 
+/* Shortens the wait if there is no memory for it. */
+static void charge_wait(struct receive *r)
+{
+    struct sqs_call *call = r->request.call;
+    struct core *c = call->core;
+
+    r->waiting_bytes = call->arena->bytes;
+    if (!waiting_memory_take(c, r->waiting_bytes, bytes_of(call->caller.peer.host))) {
+        memory_charge(&c->memory[MEMORY_WAITING_FETCHES], r->waiting_bytes);
+        c->memory[MEMORY_WAITING_FETCHES].evictions++;
+        r->until_us = c->now_us + (r->waiting_bytes <= SHORT_WAIT_BYTES_MAX ? SHORT_WAIT_US : 0);
+    }
+}
+
 static void run(struct message_request *request, const struct sqs_queue_record *queue)
 {
     struct receive *r = CONTAINER_OF(request, struct receive, request);
@@ -359,6 +374,9 @@ static void run(struct message_request *request, const struct sqs_queue_record *
 
     if (!r->has_parameters && !read_parameters(r, queue)) {
         return;
+    }
+    if (r->until_us > now_us) {
+        charge_wait(r);
     }
     r->queue_id = queue->queue_id;
     r->is_fifo = queue->fifo;
@@ -378,6 +396,8 @@ static void end(struct message_request *request)
 
     queue_receive_end(&r->op);
     queue_settle_end(&r->undo);
+    memory_release(&request->call->core->memory[MEMORY_WAITING_FETCHES], r->waiting_bytes);
+    r->waiting_bytes = 0;
 }
 
 void sqs_receive_message(struct sqs_call *call)
