@@ -6,10 +6,13 @@
 
 enum { COMMIT_EPOCHS_FROM = 9 }; /* the first version of OffsetCommit with member epochs */
 
-/* Records that a member holds a part. A standby task can have several holders. */
+enum { BLOCK_PARTS = 16 }; /* a lookup visits every member that holds a part of the block */
+
+/* Records which parts of a block of consecutive partitions a member holds. A standby task can have several holders. */
 struct holder {
     struct map_link link;
-    struct group_part part;
+    struct group_part part; /* any part of the block */
+    uint64_t bits;
     const struct epoch_member *member;
 };
 
@@ -58,9 +61,24 @@ struct bytes epoch_group_state(const struct epoch_group *eg)
 
 /* ---- holders ---- */
 
+static uint32_t block_of(struct group_part p)
+{
+    return (uint32_t)p.partition / BLOCK_PARTS;
+}
+
+static uint64_t bit_of(struct group_part p)
+{
+    return UINT64_C(1) << ((uint32_t)p.partition % BLOCK_PARTS);
+}
+
+static bool share_block(struct group_part a, struct group_part b)
+{
+    return block_of(a) == block_of(b) && uuid_equal(a.topic_id, b.topic_id);
+}
+
 static uint64_t part_hash(struct group_part p)
 {
-    return bytes_hash((struct bytes){p.topic_id.at, sizeof(p.topic_id.at)}, (uint64_t)p.partition);
+    return bytes_hash((struct bytes){p.topic_id.at, sizeof(p.topic_id.at)}, block_of(p));
 }
 
 static bool is_self(const struct map_link *link, const void *key)
@@ -68,7 +86,7 @@ static bool is_self(const struct map_link *link, const void *key)
     const struct holder *h = CONTAINER_OF(link, const struct holder, link);
     const struct holder_query *q = key;
 
-    return h->member == q->member && group_part_compare(&h->part, &q->part) == 0;
+    return h->member == q->member && share_block(h->part, q->part);
 }
 
 static bool is_other(const struct map_link *link, const void *key)
@@ -76,8 +94,8 @@ static bool is_other(const struct map_link *link, const void *key)
     const struct holder *h = CONTAINER_OF(link, const struct holder, link);
     const struct holder_query *q = key;
 
-    return h->member != q->member && group_part_compare(&h->part, &q->part) == 0 &&
-           (q->counts == NULL || q->counts(q->member, h->member));
+    return h->member != q->member && (h->bits & bit_of(q->part)) != 0 &&
+           share_block(h->part, q->part) && (q->counts == NULL || q->counts(q->member, h->member));
 }
 
 bool epoch_held_by_other(const struct epoch_member *m, struct group_part part,
@@ -86,41 +104,57 @@ bool epoch_held_by_other(const struct epoch_member *m, struct group_part part,
 {
     const struct holder_query q = {part, m, counts};
 
-    return map_find(&m->home->holders, part_hash(part), is_other, &q) != NULL;
+    return m->home->members.len > 1 &&
+           map_find(&m->home->holders, part_hash(part), is_other, &q) != NULL;
 }
 
-static struct map_link *holder_find(const struct epoch_member *m, struct group_part part)
+static struct holder *holder_find(const struct epoch_member *m, struct group_part part)
 {
     const struct holder_query q = {part, m, NULL};
+    struct map_link *link = map_find(&m->home->holders, part_hash(part), is_self, &q);
 
-    return map_find(&m->home->holders, part_hash(part), is_self, &q);
+    return link == NULL ? NULL : CONTAINER_OF(link, struct holder, link);
+}
+
+/* Returns the bits of the parts from *at on that are in one block, and moves *at past them. */
+static uint64_t take_block(struct group_parts parts, int32_t *at)
+{
+    uint64_t bits = 0;
+
+    for (int32_t first = *at; *at < parts.len && share_block(parts.at[first], parts.at[*at]);
+         ++*at) {
+        bits |= bit_of(parts.at[*at]);
+    }
+    return bits;
 }
 
 static bool hold(struct groups *g, const struct epoch_member *m, struct group_parts parts)
 {
-    for (int32_t i = 0; i < parts.len; i++) {
-        if (holder_find(m, parts.at[i]) != NULL) {
-            continue;
-        }
-        struct holder *h = group_take(g, sizeof(*h));
+    for (int32_t i = 0; i < parts.len;) {
+        struct holder *h = holder_find(m, parts.at[i]);
+
         if (h == NULL) {
-            return false;
+            h = group_take(g, sizeof(*h));
+            if (h == NULL) {
+                return false;
+            }
+            *h = (struct holder){.part = parts.at[i], .member = m};
+            map_add(&m->home->holders, part_hash(h->part), &h->link);
         }
-        h->part = parts.at[i];
-        h->member = m;
-        map_add(&m->home->holders, part_hash(h->part), &h->link);
+        h->bits |= take_block(parts, &i);
     }
     return true;
 }
 
 static void release(const struct epoch_member *m, struct group_parts parts)
 {
-    for (int32_t i = 0; i < parts.len; i++) {
-        struct map_link *link = holder_find(m, parts.at[i]);
+    for (int32_t i = 0; i < parts.len;) {
+        struct holder *h = holder_find(m, parts.at[i]);
+        uint64_t bits = take_block(parts, &i);
 
-        if (link != NULL) {
-            map_remove(&m->home->holders, link);
-            mem_counted_free(CONTAINER_OF(link, struct holder, link));
+        if (h != NULL && (h->bits &= ~bits) == 0) {
+            map_remove(&m->home->holders, &h->link);
+            mem_counted_free(h);
         }
     }
 }

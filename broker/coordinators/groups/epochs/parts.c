@@ -5,19 +5,31 @@
 #include "broker/coordinators/groups/epochs/parts.h"
 
 #include "base/sort.h"
+#include "protocol/wire.h"
 
 #include <stdlib.h>
 
+/* Topic ids are in the order of uuid_compare(). Inline, because a large group makes millions of comparisons for one heartbeat. */
+static inline int order_of(const struct group_part *a, const struct group_part *b)
+{
+    for (size_t at = 0; at < sizeof(a->topic_id.at); at += sizeof(uint64_t)) {
+        uint64_t x = wire_load_u64(a->topic_id.at + at), y = wire_load_u64(b->topic_id.at + at);
+
+        if (x != y) {
+            return x < y ? -1 : 1;
+        }
+    }
+    return COMPARE(a->partition, b->partition);
+}
+
 int group_part_compare(const struct group_part *a, const struct group_part *b)
 {
-    int by_topic = uuid_compare(a->topic_id, b->topic_id);
-
-    return by_topic != 0 ? by_topic : COMPARE(a->partition, b->partition);
+    return order_of(a, b);
 }
 
 static int compare(const void *a, const void *b)
 {
-    return group_part_compare(a, b);
+    return order_of(a, b);
 }
 
 struct group_parts group_parts_new(struct arena *a, int32_t len)
@@ -29,8 +41,11 @@ struct group_parts group_parts_new(struct arena *a, int32_t len)
 
 void group_parts_sort(struct group_parts parts)
 {
-    if (parts.len > 1) {
-        qsort(parts.at, (size_t)parts.len, sizeof(parts.at[0]), compare);
+    for (int32_t i = 1; i < parts.len; i++) {
+        if (order_of(&parts.at[i - 1], &parts.at[i]) > 0) {
+            qsort(parts.at, (size_t)parts.len, sizeof(parts.at[0]), compare);
+            return;
+        }
     }
 }
 
@@ -52,10 +67,9 @@ const struct group_part *group_parts_find(struct group_parts parts, struct uuid 
                                           int32_t partition)
 {
     struct group_part key = {.topic_id = topic_id, .partition = partition};
+    int32_t at = LOWER_BOUND(i, parts.len, order_of(&parts.at[i], &key) < 0);
 
-    return parts.len == 0
-               ? NULL
-               : bsearch(&key, parts.at, (size_t)parts.len, sizeof(parts.at[0]), compare);
+    return at < parts.len && order_of(&parts.at[at], &key) == 0 ? &parts.at[at] : NULL;
 }
 
 bool group_parts_equal(struct group_parts a, struct group_parts b)

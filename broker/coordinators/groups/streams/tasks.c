@@ -87,6 +87,15 @@ static struct group_parts without_duplicates(struct group_parts parts)
     return (struct group_parts){parts.at, kept};
 }
 
+/* The lists in records are in the topology's order, so the subtopology after `previous` is tried first. */
+static int32_t find_after(const struct streams_topology *t, int32_t previous, struct bytes id)
+{
+    bool is_next = previous + 1 < t->value.subtopologies.len &&
+                   bytes_equal(t->value.subtopologies.at[previous + 1].subtopology_id, id);
+
+    return is_next ? previous + 1 : streams_topology_find(t, id);
+}
+
 struct group_parts task_lists_parts(struct arena *a, const struct streams_topology *t,
                                     const struct task_lists lists[TASK_ROLE_COUNT], int32_t epoch)
 {
@@ -102,10 +111,10 @@ struct group_parts task_lists_parts(struct arena *a, const struct streams_topolo
         return parts;
     }
     for (int role = 0; role < TASK_ROLE_COUNT; role++) {
-        for (int32_t i = 0; i < lists[role].len; i++) {
+        for (int32_t i = 0, subtopology = -1; i < lists[role].len; i++) {
             const struct task_list *list = &lists[role].at[i];
-            int32_t subtopology = streams_topology_find(t, list->subtopology_id);
 
+            subtopology = find_after(t, subtopology, list->subtopology_id);
             for (int32_t k = 0; subtopology >= 0 && k < list->partitions.len; k++) {
                 struct streams_task task = {subtopology, list->partitions.at[k]};
 
