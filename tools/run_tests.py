@@ -37,7 +37,7 @@ BUSY_SHARE_MAX = 0.8  # of all cores, used at normal priority; above it no furth
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
 PATIENT = ("env", "CK_TIMEOUT_MULTIPLIER=4")  # a unit test shares its core with several scripts
 SCRIPT_TARGETS = ("weir", "weir_unit_failing", "weir_rdkafka", "weir_record_load", "weir_rdkafka_load", "weir_queue_load", "weir_sqs_load",
-                  "weir_object_client")
+                  "weir_object_client", "weir_failing_memory")
 FAILURE_LINES_SHOWN = 100
 # Sanitizers make the simulators four times slower, so most seeds run without them. Scenarios of whole clusters get a tenth of the
 # seeds, and a scenario gets no further seed once it has had so many events. 300,000 take about a second without sanitizers.

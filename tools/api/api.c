@@ -255,7 +255,8 @@ static enum http_status run(struct api_request *r)
     }
     if (r->more.err != OK || fflush(r->embedding.out) != 0 || ferror(r->embedding.out) != 0 ||
         r->cli.arena->exhausted) {
-        return refuse(r, HTTP_UNAVAILABLE, "the result is too large; ask for less");
+        return refuse(r, HTTP_UNAVAILABLE,
+                      "the result is too large, or the broker is out of memory; ask for less");
     }
     bool was_stopped = x->is_over || (x->must_stop && r->relay.may_finish && exit != CLI_OK);
 
@@ -352,7 +353,7 @@ static bool bypass_close(FILE *f)
 void api_serve(struct api_exchange *x)
 {
     struct api_request *r = mem_zalloc(1, sizeof(*r));
-    struct arena arena, tables;
+    struct arena arena;
     struct buf more;
 
     x->status = HTTP_UNAVAILABLE;
@@ -360,7 +361,6 @@ void api_serve(struct api_exchange *x)
         return;
     }
     arena_init(&arena, ARENA_BYTES_MAX);
-    arena_init(&tables, ARENA_BYTES_MAX);
     buf_init(&r->out, API_RESPONSE_BYTES_MAX / 2);
     buf_init(&r->err, MESSAGES_BYTES_MAX);
     buf_init(&more, API_RESPONSE_BYTES_MAX / 2);
@@ -370,7 +370,7 @@ void api_serve(struct api_exchange *x)
     r->embedding = (struct cli_embedding){.out = stream_into(&r->out),
                                           .err = stream_into(&r->err),
                                           .relay = &r->relay,
-                                          .tables = &tables,
+
                                           .page = &r->page};
     r->cli.env = x->env;
     r->cli.program = "weir";
@@ -392,6 +392,5 @@ void api_serve(struct api_exchange *x)
     buf_deinit(&r->err);
     buf_deinit(&more);
     arena_deinit(&arena);
-    arena_deinit(&tables);
     mem_free(r);
 }

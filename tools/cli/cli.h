@@ -66,8 +66,6 @@ struct cli_value {
 struct cli_embedding {
     FILE *out, *err;
     struct client_relay *relay;
-    struct arena *
-        tables; /* apart from the command's, so that running out of that one cannot end the broker */
     struct bytes password; /* what password_read() returns */
     struct cli_page *page; /* tools/cli/cli_page.h */
     bool skips_sizes;      /* the caller does not need the sizes of partitions */
@@ -222,6 +220,7 @@ struct cli_column {
     enum cli_column_kind kind;
 };
 
+/* A table is NULL if there was no memory for it. All functions accept that, and cli_table_end() then fails. */
 struct cli_table;
 
 /* Rows collect and are printed in the format asked for, at the latest by cli_table_end(). The first column is

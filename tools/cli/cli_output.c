@@ -42,10 +42,13 @@ struct cli_table {
 
 struct cli_table *cli_table_begin(struct cli *c, const struct cli_column *columns, int column_count)
 {
-    struct cli_table *t =
-        ARENA_NEW(c->embedding == NULL ? c->arena : c->embedding->tables, struct cli_table);
+    struct cli_table *t = ARENA_NEW(c->arena, struct cli_table);
 
-    ASSERT(column_count > 0 && column_count <= CLI_COLUMNS_MAX && t != NULL);
+    ASSERT(column_count > 0 && column_count <= CLI_COLUMNS_MAX);
+    if (t == NULL) {
+        (void)cli_no_memory(c);
+        return NULL;
+    }
     t->cli = c;
     t->columns = columns;
     t->column_count = t->at = column_count;
@@ -71,7 +74,7 @@ static void print_rows(struct cli_table *t);
 
 static struct row *add_row(struct cli_table *t)
 {
-    if (t->held == CLI_ROWS_HELD) {
+    if (t->held == CLI_ROWS_HELD && !t->arena.exhausted) {
         print_rows(t);
     }
     struct row *row =
@@ -190,7 +193,7 @@ struct bytes cli_plain(struct arena *arena, struct bytes text)
 
 void cli_cell(struct cli_table *t, struct bytes text)
 {
-    if (t->at == t->column_count && add_row(t) == NULL) {
+    if (t == NULL || (t->at == t->column_count && add_row(t) == NULL)) {
         return;
     }
     if (t->cli->format == CLI_TABLE || t->cli->format == CLI_PATTERN) {
@@ -381,6 +384,9 @@ static void print_rows(struct cli_table *t)
 
 int cli_table_end(struct cli_table *t)
 {
+    if (t == NULL) {
+        return CLI_REFUSED;
+    }
     bool whole = !t->arena.exhausted;
 
     ASSERT(t->at == t->column_count);
@@ -390,6 +396,7 @@ int cli_table_end(struct cli_table *t)
     }
     arena_deinit(&t->arena);
     if (!whole) {
+        t->cli->arena->exhausted = true;
         return cli_fail(t->cli, CLI_REFUSED, "out of memory for all rows");
     }
     return fflush(cli_out(t->cli)) == 0 ? CLI_OK : CLI_REFUSED;
@@ -397,7 +404,9 @@ int cli_table_end(struct cli_table *t)
 
 int cli_table_drop(struct cli_table *t)
 {
-    arena_deinit(&t->arena);
+    if (t != NULL) {
+        arena_deinit(&t->arena);
+    }
     return CLI_OK;
 }
 

@@ -45,7 +45,7 @@ static void print_finding(struct findings *f, const struct finding *one)
 void finding_add(struct findings *f, const struct finding *one)
 {
     f->wrong += one->wrong;
-    if (f->table == NULL) {
+    if (f->cli->format == CLI_TABLE) {
         print_finding(f, one);
         return;
     }
@@ -62,6 +62,6 @@ void finding_add(struct findings *f, const struct finding *one)
 
 int findings_end(struct findings *f)
 {
-    CLI_TRY(f->table == NULL ? CLI_OK : cli_table_end(f->table));
+    CLI_TRY(f->cli->format == CLI_TABLE ? CLI_OK : cli_table_end(f->table));
     return f->wrong > 0 ? CLI_CHECK : CLI_OK;
 }

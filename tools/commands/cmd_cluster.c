@@ -134,9 +134,9 @@ int command_cluster_health(struct cli *c)
     tls_health_check(&f, &n);
     link_health_check(&f);
     remote_logs_check(&f, &n);
-    if (f.wrong == 0 && f.table == NULL && n.denied) {
+    if (f.wrong == 0 && c->format == CLI_TABLE && n.denied) {
         (void)puts("unknown: no problem was found, but some checks could not run");
-    } else if (f.wrong == 0 && f.table == NULL) {
+    } else if (f.wrong == 0 && c->format == CLI_TABLE) {
         (void)printf("healthy: %d node%s, %d topic%s\n", n.count, n.count == 1 ? "" : "s",
                      n.metadata.topics.len, n.metadata.topics.len == 1 ? "" : "s");
     }
