@@ -2,9 +2,10 @@
  *
  * MODEL    On a saturated disk, a window of W bytes makes each read take some time R, and writes wait in the same queue. Changing the
  *          window by W * d / R changes that wait by d. On a disk with spare bandwidth, writes do not wait, and the window keeps growing.
- * START    Writes may be rare. So at first the window doubles with each job whose reads met no queue.
- * NOISE    One or two slow writes may have any cause. They remove only the part of the window that the reads themselves spend in a queue, which
- *          costs no throughput. Further slow writes remove more.
+ * START    Those steps are small, and writes may be rare. So at first the window doubles with each write of the usual duration, and
+ *          with each job whose reads met no queue. That begins again when most writes have been as fast as usual for a while.
+ * NOISE    A queue delays every write, but one or two slow writes may have any cause. So they remove at
+ *          most the part of the window that the reads themselves spend in a queue, which costs no throughput.
  * USUAL    The usual duration of a write is measured while no job runs. Writes that stay slow with the smallest window count as
  *          usual too, because reads are not their cause. So readers never starve.
  */
@@ -22,15 +23,18 @@ enum {
     STARTING_PIECES = 4,
     BLOCK_BYTES = 4096,
     STRAY_DELAYS_MAX = 2,
+    WAITS_PER_WRITE = 3, /* a write and its sync can pass through the queue several times */
+    CALM_MAX = 16,
+    CALM_LOSS = 2,
     DECISION_US = 20 * 1000,
-    DELAY_US_MIN = 100, /* a shorter delay cannot be told from the scheduling of threads */
+    DELAY_US_MIN = 200, /* a shorter delay cannot be told from the scheduling of threads */
     /* The disk counts as busy for BUSY_GAPS times the gap between the last two writes, within these limits. */
     BUSY_GAPS = 3,
     BUSY_US_MIN = 200 * 1000,
     BUSY_US_MAX = 3 * 1000 * 1000,
 };
 
-static const double growth_max = 2, cut_max = 0.5, gain = 0.5;
+static const double growth_max = 2, cut_factor = 0.5, gain = 0.5;
 
 void read_window_init(struct read_window *w)
 {
@@ -73,7 +77,7 @@ static void note_times(struct read_window *w, struct read_times times)
     w->read_us = w->read_us == 0 ? times.longest_us : (w->read_us + times.longest_us) / 2;
     w->read_us_min =
         w->read_us_min == 0 ? times.shortest_us : MIN(w->read_us_min, times.shortest_us);
-    if (w->is_starting && w->was_limiting &&
+    if (w->is_starting && w->was_limiting && w->delays == 0 &&
         times.longest_us <= w->read_us_min + w->read_us_min / 2) {
         scale(w, growth_max);
         w->was_limiting = false;
@@ -111,6 +115,20 @@ static uint64_t usual_us(const struct read_window *w)
     return count == 0 ? 0 : sorted[(count - 1) * 7 / 8];
 }
 
+/* How far a delayed write may shrink the window. */
+static double least_factor(const struct read_window *w, uint64_t delay_us)
+{
+    if (w->read_us == 0) { /* reads through the page cache and steps of compaction are not timed */
+        return w->delays > 1 ? cut_factor : 1;
+    }
+    const double unqueued = (double)w->read_us_min / (double)w->read_us;
+
+    if (w->delays > STRAY_DELAYS_MAX) {
+        return unqueued * cut_factor;
+    }
+    return delay_us > WAITS_PER_WRITE * (w->read_us - w->read_us_min) ? 1 : unqueued;
+}
+
 static void decide(struct read_window *w, uint64_t write_us)
 {
     const uint64_t usual = usual_us(w), allowed_us = usual + MAX(usual / 3, (uint64_t)DELAY_US_MIN);
@@ -122,14 +140,18 @@ static void decide(struct read_window *w, uint64_t write_us)
         add_usual(w, write_us);
     }
     w->delays = is_delayed ? w->delays + 1 : 0;
+    w->calm = write_us <= usual ? w->calm + 1 : w->calm - MIN(w->calm, (uint32_t)CALM_LOSS);
+    w->calm = w->delays > STRAY_DELAYS_MAX ? 0 : MIN(w->calm, (uint32_t)CALM_MAX);
+    w->is_starting = (w->is_starting || w->calm == CALM_MAX) && w->delays <= STRAY_DELAYS_MAX;
     if (is_delayed) {
-        /* Reads through the page cache and steps of compaction are not timed. */
-        const double unqueued = w->read_us == 0 ? cut_max : (double)w->read_us_min / read_us;
+        const double factor = MAX(1 + change, least_factor(w, write_us - allowed_us));
 
-        scale(w, MAX(1 + change, w->delays > STRAY_DELAYS_MAX ? cut_max : unqueued));
-        w->is_starting = w->is_starting && w->delays <= STRAY_DELAYS_MAX && unqueued > cut_max;
+        scale(w, factor);
+        w->is_starting =
+            w->is_starting && factor > cut_factor; /* doubling again would refill the queue */
     } else if (w->was_limiting) {
-        scale(w, MIN(1 + gain * change, growth_max));
+        scale(w, w->is_starting && write_us <= usual ? growth_max
+                                                     : MIN(1 + gain * change, growth_max));
     }
     w->was_limiting = false;
 }

@@ -18,8 +18,9 @@ struct read_window {
     size_t bytes;
     size_t used_bytes; /* one piece for each running job */
     uint32_t depth;    /* running jobs */
-    bool is_starting;  /* reads have not clearly delayed a write yet */
+    bool is_starting;  /* reads do not seem to delay writes, so the window grows fast */
     bool was_limiting; /* the window has held back a job since the last decision */
+    uint32_t calm;     /* rises while writes are as fast as usual, and falls otherwise */
     uint32_t delays;   /* decisions in a row that found the writes delayed */
 
     uint64_t read_us, read_us_min; /* duration of a read: recently, and at best; 0: unknown */

@@ -128,6 +128,17 @@ TEST(readers_keep_their_rate_and_writes_their_latency)
     }
 }
 
+TEST(stalls_that_reads_do_not_cause_leave_the_window_open)
+{
+    struct world w = world_of((struct disk_model){10000, 1000, 50000, 0});
+
+    (void)run(&w, 0);
+    w.disk.stall_percent = 20;
+    const uint64_t rate = run(&w, READERS).bytes_per_us, alone = rate_alone(w.disk);
+
+    CHECK_SAYS(rate * 10 >= alone * 8, "%" PRIu64 " of %" PRIu64 " MB/s", rate, alone);
+}
+
 TEST(writes_that_became_slow_by_themselves_do_not_starve_the_readers)
 {
     struct world w = world_of((struct disk_model){2000, 1000, 1000, 0});
