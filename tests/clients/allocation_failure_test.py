@@ -17,11 +17,13 @@ import metrics
 from all_features import AllFeatures
 from ask import Client, Refused, accept
 from batch import batch, record
+from certificates import Authority, available, broker_settings
 from cli import retry
-from http_api import Api, with_console
+from http_api import SCRAM_ADMIN, Api, basic, with_console
 from memory_flood import join
-from node import WEIR, Tests, run
+from node import WEIR, Node, Tests, free_port, run
 from registry import Registry
+from sasl import SHA_512, SaslClient
 from share_client import ACCEPT, RELEASE, Member, ack, acquired, heartbeat
 from sqs_client import Sqs, SqsError
 from streams_member import NO_DELAY, StreamsMember, word_count
@@ -242,7 +244,35 @@ def a_failed_allocation_never_ends_a_node():
             features.use()
 
 
+def logins_survive_failed_allocations():
+    with tempfile.TemporaryDirectory() as folder, tempfile.NamedTemporaryFile() as plan:
+        authority, secured = Authority(folder), f"127.0.0.1:{free_port()}"
+        node = Node(*(f"{key}={value}" for key, value in broker_settings(authority.issue("server")).items()), SCRAM_ADMIN,
+                    f"sasl.enabled.mechanisms={SHA_512}", f"authorizer.class.name={AUTHORIZER}", "super.users=User:admin", program=PROGRAM)
+        with_console(node, f"listeners=PLAINTEXT://{node.at},SASL_SSL://{secured}", "weir.http.tls.listener=SASL_SSL")
+        node.before = ["env", f"WEIR_FAILURES={plan.name}"]
+
+        def kafka():
+            with connect(secured, SaslClient) as client:
+                client.socket = authority.context().wrap_socket(client.socket, server_hostname="localhost")
+                client.scram("admin", "secret", SHA_512)
+                return client.is_served()
+
+        def console():
+            return Api(node.http, basic("admin", "secret"), authority.context()).raw("GET", "/api/v1/topics")[0] == 200
+
+        with node:
+            failures = Failures(plan, [])
+            failures.set_depth(DEPTH)
+            for login in (kafka, console):
+                failures.repeat(login.__name__, login)
+            failures.set_depth(0)
+            assert failures.count() > 20 and kafka() and console()
+
+
 if __name__ == "__main__":
     tests = Tests()
     tests.test(a_failed_allocation_never_ends_a_node)
+    if available():
+        tests.test(logins_survive_failed_allocations)
     tests.end()

@@ -73,7 +73,8 @@ def alternatives(tag: str) -> str:
         thread.start()
         while thread.is_alive():
             waits.append(wall_ms(lambda: light.produce("avro", 0, small)))
-    return f"6,000 records for 100 alternatives that differ in a {tag}: {cost:.0f} ms of CPU; another client waits {max(waits):.0f} ms"
+    return (f"6,000 records for 100 alternatives that differ in a {tag}: {cost:.0f} ms of CPU; "
+            f"meanwhile another client sends {len(waits) - 1} batches, the slowest in {max(waits):.0f} ms")
 
 
 def types() -> str:
