@@ -3,6 +3,7 @@
 
 Arguments select floods by name.
 """
+import collections
 import contextlib
 import resource
 import socket
@@ -120,15 +121,19 @@ def open_many(node, kind, bytes_each, port, greet):
     if count / TIMES > FILES / 2:
         print("        not flooded: the limit on open files is reached first")
         return
+    kept = collections.deque()
     with contextlib.ExitStack() as stack:
         for _ in range(count):
+            if len(kept) > FILES * 3 // 4:
+                kept.popleft().close()  # the broker has evicted it
             line = socket.socket()
+            line.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             line.settimeout(WAIT_S)
             line.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             try:
                 line.bind((FLOOD_HOST, 0))
                 line.connect(("127.0.0.1", port))
-                stack.enter_context(greet(line))
+                kept.append(stack.enter_context(greet(line)))
             except OSError:
                 line.close()
         check_full(node, kind, FLOOD_HOST)
@@ -156,9 +161,11 @@ def unfinished_logins(node):
     open_many(node, "connections", 30000, SECURED, begin_login)
 
 
-def half_a_record(line):
+def half_a_record(line, request=None):
     """The broker has to keep the incomplete TLS record."""
     secured = CONTEXT.wrap_socket(line, server_hostname="localhost")
+    if request:
+        ask(secured, request)
     socket.socket.sendall(secured, b"\x17\3\3\x40\0" + bytes(16000))
     return secured
 
@@ -168,7 +175,8 @@ def tls_connections(node):
 
 
 def https_connections(node):
-    open_many(node, "tls", 48 << 10, SQS, half_a_record)
+    """A connection that has never sent a request would time out."""
+    open_many(node, "tls", 48 << 10, SQS, lambda line: half_a_record(line, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"))
 
 
 def client_metrics(node):
