@@ -37,7 +37,7 @@ LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/peers/peer_history|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),

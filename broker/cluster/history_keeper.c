@@ -209,6 +209,10 @@ static void saved(struct core *c, struct core_job *job)
 
 static void update_state(struct history_keeper *k)
 {
+    if (k->file.restored_ms != k->shared.restored_ms) {
+        k->file.restored_ms = k->shared.restored_ms;
+        k->is_dirty = true;
+    }
     if (k->contradicted_us != 0 && k->file.state == HISTORY_CURRENT) {
         k->file.state = HISTORY_OLDER_COPY;
         k->is_dirty = true;

@@ -96,6 +96,9 @@ size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hell
     if ((h->flags & PEER_HAS_LINEAGE) != 0) {
         put_lineage(&w, &h->lineage);
     }
+    if ((h->flags & PEER_HAS_RESTORE) != 0) {
+        wire_put_u64(&w, (uint64_t)h->restored_ms);
+    }
     size_t len = (size_t)(w.at - at);
     wire_store_u16(length, (uint16_t)(len - FIXED_BYTES + CRC_BYTES));
     wire_put_u32(&w, crc32c(0, (struct bytes){at, len}));
@@ -122,6 +125,7 @@ static enum err read_fields(struct wire_reader *r, struct peer_hello *out)
     if ((out->flags & PEER_HAS_LINEAGE) != 0) {
         read_lineage(r, &out->lineage);
     }
+    out->restored_ms = (out->flags & PEER_HAS_RESTORE) != 0 ? wire_i64(r) : 0;
     if (r->err != OK || out->node < 0 || out->quorum_term > INT32_MAX ||
         out->core >= out->core_count || out->core_count > CORES_MAX) {
         return ERR_MALFORMED;

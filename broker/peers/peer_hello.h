@@ -34,6 +34,7 @@ enum peer_hello_flag {
     PEER_HAS_VERSION = 8,  /* the sender includes metadata_version, and accepts catch-up offers */
     PEER_CATCHES_UP = 16,  /* this is a catch-up offer (peer_catch_up.h) */
     PEER_HAS_LINEAGE = 32, /* the sender includes `lineage` */
+    PEER_HAS_RESTORE = 64, /* the sender includes restored_ms */
 };
 
 /* Where the sender's data comes from, and what it knows about the receiver's; see peer_identity.h. Zero means unknown. */
@@ -66,6 +67,7 @@ struct peer_hello {
     int64_t metadata_version; /* the sender's metadata offset; 0 without PEER_HAS_VERSION */
     struct bytes refusal;     /* why the sender refuses the connection; empty if it accepts */
     struct peer_lineage lineage;
+    int64_t restored_ms; /* as in struct peer_history */
 };
 
 /* Encodes the hello and returns its size. Strings that are too long are truncated. */

@@ -50,6 +50,10 @@ void peer_identity_describe(const struct peers *p, struct peer_hello *mine,
                                .start = p->core->node->starts,
                                .step = p->core->node->history_step,
                                .is_restoring = p->core->node->is_restoring};
+    mine->restored_ms = h->restored_ms;
+    if (mine->restored_ms != 0) {
+        mine->flags |= PEER_HAS_RESTORE;
+    }
     if (h->earlier.count > 0) {
         l->previous = h->earlier.at[h->earlier.count - 1];
     }
@@ -260,7 +264,11 @@ enum err peer_identity_check(struct peers *p, const struct peer_hello *mine,
 void peer_identity_reached(struct peer_node *n, const struct peer_hello *theirs)
 {
     struct peers *p = n->peers;
+    struct peer_history *history = p->core->node->history;
 
+    if (p->core->index == 0 && history != NULL && theirs->restored_ms > history->restored_ms) {
+        history->restored_ms = theirs->restored_ms;
+    }
     if (n->id < 0 || n->is_data) {
         return;
     }

@@ -272,6 +272,87 @@ SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
     end(s);
 }
 
+static void hold_level_4(struct cluster_stage *s, int broker)
+{
+    cluster_stage_configure(s, broker, "weir.feature.level.max", "4");
+}
+
+static struct stage *begin_three(struct scenario_run *run, bool is_level_4)
+{
+    struct stage *s =
+        begin_with(run, 3, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, 3, {TIERED_FOR_EVER}},
+                   is_level_4 ? hold_level_4 : NULL);
+
+    archive(s, 3);
+    return s;
+}
+
+SCENARIO(tiering_node_left_empty_in_a_restore_waits_for_the_store, SIM_FEW_SEEDS)
+{
+    enum { EMPTY = 0, ELECTIONS_MAX = 30 };
+    struct stage *s = begin_three(run, run->seed % 2 == 0);
+
+    back_up(s);
+    archive(s, 3);
+    set_down(s, true);
+    put_back(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        const struct command offline = {.machine = s->cluster.brokers[i].machine,
+                                        .arena = run->arena};
+
+        power_off(s, i);
+        SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
+                       "the directory is not restored");
+    }
+    s->cluster.brokers[EMPTY].disks++;
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_on(s, i);
+    }
+    run_for(s, 60 * SECOND_US);
+    for (int i = 0, leader; (leader = script_leader(s->model.client, TIERED_TOPIC, 0)) != EMPTY;
+         i++) {
+        SCENARIO_CHECK(i < ELECTIONS_MAX, "the empty node is never elected");
+        power_off(s, leader);
+        run_for(s, 5 * SECOND_US);
+        power_on(s, leader);
+        run_for(s, 5 * SECOND_US);
+    }
+    check_waits_for_store(s);
+    set_down(s, false);
+    WAIT(s, has_moved(s));
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
+
+SCENARIO(tiering_health_says_that_a_reclaim_needs_level_5, SIM_FEW_SEEDS)
+{
+    const bool is_level_4 = run->seed % 2 == 0;
+    struct stage *s = begin_three(run, is_level_4);
+    struct tiered_partition *p = &s->model.partitions[0];
+    struct command how = terminal(s);
+    const char *health = "";
+
+    back_up(s);
+    int64_t kept = p->acked_end - BATCH_RECORDS;
+
+    archive(s, 4);
+    set_down(s, true);
+    put_back(s);
+    memset(&p->serials[kept], 0, (size_t)(p->acked_end - kept) * sizeof(p->serials[0]));
+    write_batches(s, 2);
+    set_down(s, false);
+    WAIT(s, is_failing_with(s, "two histories"));
+    WAIT(s, strstr(health = command_run(&how, "cluster health -o json" ORIGINAL).out,
+                   "two histories") != NULL);
+    SCENARIO_CHECK((strstr(health, "once the upgrade to feature level 5 is finished") != NULL) ==
+                       is_level_4,
+                   "wrong advice: %s", health);
+    SCENARIO_CHECK(strstr(store_access_failure(STORE_USED_BY_OTHER), "level 5") != NULL &&
+                       strstr(store_access_failure(STORE_KEEPS_MORE), "level 5") != NULL,
+                   "the advice names no level");
+    end(s);
+}
+
 /* The list of objects ends with the log, but the survivor cannot know that the list is current. */
 SCENARIO(tiering_forced_recovery_waits_for_the_store, SIM_FEW_SEEDS)
 {
@@ -346,7 +427,8 @@ SCENARIO(tiering_backup_does_not_apply_its_shorter_retention, SIM_FEW_SEEDS)
     put_back(s);
     run_for(s, 10 * SECOND_US);
     set_down(s, false);
-    WAIT(s, is_failing_with(s, "retention is paused"));
+    WAIT(s, is_failing_with(s, "retention is paused") &&
+                is_failing_with(s, "(needs feature level 5)"));
     run_for(s, 30 * SECOND_US);
     WAIT(s, tiered_alter(&s->model, TIERED_TOPIC, SETTINGS("retention.ms", "-1")) == KAFKA_NONE);
     converge(s);

@@ -40,8 +40,10 @@ static inline void run_for(struct stage *s, uint64_t us)
     arena_reset(&s->scratch);
 }
 
-static inline struct stage *begin(struct scenario_run *run, int brokers,
-                                  const struct script_topic *topic)
+/* `starting` is as in struct cluster_stage. */
+static inline struct stage *begin_with(struct scenario_run *run, int brokers,
+                                       const struct script_topic *topic,
+                                       void (*starting)(struct cluster_stage *s, int broker))
 {
     static const char *const settings[] = {TIERED_SETTINGS,
                                            "weir.remote.object.bytes",
@@ -61,6 +63,7 @@ static inline struct stage *begin(struct scenario_run *run, int brokers,
     arena_init(&s->scratch, SCRATCH_BYTES);
     s->cluster = (struct cluster_stage){
         .run = run, .count = brokers, .settings = settings, .bucket = bucket_new(run->sim)};
+    s->cluster.starting = starting;
     s->model.stage = &s->cluster;
     s->model.bucket = s->cluster.bucket;
     s->model.partition_count = topic->partitions;
@@ -68,6 +71,12 @@ static inline struct stage *begin(struct scenario_run *run, int brokers,
     script_client_arena_set(s->model.client, &s->scratch);
     script_create(s->model.client, topic);
     return s;
+}
+
+static inline struct stage *begin(struct scenario_run *run, int brokers,
+                                  const struct script_topic *topic)
+{
+    return begin_with(run, brokers, topic, NULL);
 }
 
 static inline struct stage *begin_simply(struct scenario_run *run)
