@@ -217,6 +217,17 @@ def a_reclaim_is_repeated(s):
     s.run_with("reclaim_remote_topics", steps, "remote reclaim --all")
 
 
+def a_pair_that_an_old_controller_leaves_offline_gets_advice(s):
+    """After a quorum rebuild, such a controller expects a failover that the upgraded replica refuses."""
+    replicas = [{"broker_id": n, "state": state, "last_epoch": 1, "end_offset": 1} for n, state in ((1, "ready"), (2, "unreachable"))]
+    plan = {"replica_election_results": [{"topic": "pair", "partition_result": [
+        {"partition_id": 0, "error_code": "ELECTION_NOT_NEEDED", "weir_replicas": replicas}]}]}
+    s.run("topic create pair -p 1")
+    assert "upgrade" not in s.run("partition recover pair --yes")[1]
+    table, advice = s.run_with("elect_leaders", [lambda *_: plan], "partition recover pair --yes")
+    assert "electing" in table and "upgrade all running nodes" in advice
+
+
 def a_node_that_was_unregistered_is_removed(s):
     def with_fenced_node(_, forward):
         response = forward()
@@ -257,6 +268,7 @@ with setup.node:
     tests.test(tokens_survive_a_failover, setup)
     tests.test(features_change_across_a_failover, setup)
     tests.test(a_reclaim_is_repeated, setup)
+    tests.test(a_pair_that_an_old_controller_leaves_offline_gets_advice, setup)
     tests.test(a_node_that_was_unregistered_is_removed, setup)
     weir(setup.node.at, "topic", "create", "read")
     retry(setup.node.at, "group", "seek", "moving", "--topic", "read", "--to", "end", "--yes", folder=setup.node.data)
