@@ -127,7 +127,8 @@ static void decide_records(struct metadata *m, struct application *a)
                 refuse(a, KAFKA_INVALID_REQUEST, BYTES("A record of the snapshot cannot be read."));
                 return;
             }
-            if (pass == 0 && !is_own && backup_record_check_id(metadata_draft(m), &r) != OK) {
+            if (pass == 0 && !is_own &&
+                backup_record_check_id(metadata_draft(m), a->in->source, &r) != OK) {
                 refuse(a, KAFKA_POLICY_VIOLATION,
                        arena_format(a->rq->arena, "An id is reserved, because %s", err_reason()));
                 return;

@@ -112,7 +112,7 @@ static void check_missing_id(struct snapshot_restore *s, const struct backup_rec
     const struct image *image = s->rq->image;
     struct bytes *refusal = &s->out->kinds.at[BACKUP_SCHEMAS].refusal;
 
-    if (refusal->at == NULL && backup_record_check_id(image, r) != OK &&
+    if (refusal->at == NULL && backup_record_check_id(image, s->in->cluster, r) != OK &&
         !bytes_equal(s->in->cluster, cluster_own_name(image, s->rq->arena))) {
         *refusal = arena_format(s->rq->arena, "An id is reserved, because %s", err_reason());
     }
@@ -135,10 +135,12 @@ static enum err find_taken_id(struct snapshot_restore *s, const struct backup_re
         const int32_t at = LOWER_BOUND(i, s->schema_ids.len, s->schema_ids.at[i] < entry.id);
         const bool is_in_snapshot = at < s->schema_ids.len && s->schema_ids.at[at] == entry.id;
 
+        s->out->lacks_schemas |= bytes_starts_with(x->scope, BYTES(SCHEMA_RESERVATION_PREFIX));
         if (entry.topic.len > 0 && !is_in_snapshot && !schema_id_is_from_range(entry.id) &&
-            access_checked_topic(s->rq->image, entry.topic) == NULL &&
-            schema_missing_is_taken(image_schemas(s->rq->image), entry)) {
-            s->out->taken_schema_id = entry.id;
+            access_checked_topic(s->rq->image, entry.topic) == NULL) {
+            s->out->lacks_schemas = true;
+            s->out->taken_schema_id =
+                schema_missing_is_taken(image_schemas(s->rq->image), entry) ? entry.id : 0;
         }
     }
     return OK;

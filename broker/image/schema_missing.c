@@ -156,6 +156,41 @@ enum err schema_missing_check_id(const struct image *image, const struct schema_
     return OK;
 }
 
+bool schema_missing_has_reservation(const struct schema_store *s)
+{
+    const struct schema_range all = schema_missing_entries(s, BYTES(SCHEMA_RESERVATION_PREFIX));
+
+    return all.first < all.end;
+}
+
+enum err schema_missing_check_reservations(const struct schema_store *s, struct bytes cluster,
+                                           struct stored_version version)
+{
+    const struct schema_range all = schema_missing_entries(s, BYTES(SCHEMA_RESERVATION_PREFIX));
+    const struct schema_range uses = schema_store_uses_in(s, version.subject, version.id);
+    const struct bytes context = schema_subject_context(version.subject);
+    struct stored_schema existing;
+    const bool takes_id = bytes_equal(context, SCHEMA_DEFAULT_CONTEXT)
+                              ? !schema_store_schema(s, context, version.id, &existing)
+                              : uses.first == uses.end && topic_of(version.subject).len > 0;
+
+    if (!takes_id || schema_id_is_from_range(version.id)) {
+        return OK;
+    }
+    for (int32_t at = all.first; at < all.end; at++) {
+        const struct bytes scope = schema_store_setting_at(s, at).scope;
+
+        if (!bytes_equal(bytes_slice(scope, strlen(SCHEMA_RESERVATION_PREFIX), SIZE_MAX),
+                         cluster)) {
+            return fail(ERR_USAGE,
+                        "restored records may use id %d. Restore with --all, or run: weir schema "
+                        "config --unset compatibility %.*s",
+                        version.id, BYTES_ARG(scope));
+        }
+    }
+    return OK;
+}
+
 struct bytes schema_missing_link_target(struct arena *arena, struct bytes target,
                                         struct uuid link_id)
 {

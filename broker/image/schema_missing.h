@@ -5,6 +5,8 @@
  *
  * FORMAT  An entry is the registry's configuration for the scope "weir-missing-schema/SUBJECT/ID". SUBJECT is TOPIC-key or TOPIC-value,
  *         and ID is a number or a GUID. So every release with a registry can store the list.
+ * RESTORE The scope SCHEMA_RESERVATION_PREFIX + CLUSTER reserves all free ids outside the ranges for that cluster's snapshot, because
+ *         nobody knows which ids the restored records use. `weir remote restore` sets and removes it.
  * OWNER   Any thread. Results point into the store.
  */
 #pragma once
@@ -23,7 +25,7 @@ struct schema_missing {
 
 /* The entry that a scope names. All zero for a scope without the prefix. Clients can write such scopes too. */
 struct schema_missing schema_missing_parse(struct bytes scope);
-/* The entries whose scope begins with `prefix`, which includes SCHEMA_MISSING_PREFIX. Read with schema_missing_at(). */
+/* The entries whose scope begins with `prefix`, such as SCHEMA_MISSING_PREFIX. Read with schema_missing_at(). */
 struct schema_range schema_missing_entries(const struct schema_store *s, struct bytes prefix);
 struct schema_missing schema_missing_at(const struct schema_store *s, int32_t at);
 
@@ -38,6 +40,10 @@ bool schema_missing_is_taken(const struct schema_store *s, struct schema_missing
  * records from another source would be decoded with that schema. It reads the whole list. */
 enum err schema_missing_check_id(const struct image *image, const struct schema_store *s,
                                  const struct link_record *link, struct stored_version version);
+bool schema_missing_has_reservation(const struct schema_store *s);
+/* Like schema_missing_check_id(), for reservations. `cluster` names the snapshot that `version` comes from, or is empty. */
+enum err schema_missing_check_reservations(const struct schema_store *s, struct bytes cluster,
+                                           struct stored_version version);
 /* Adds the parameter that names the writing link to the target of a registry request. Null if the arena is exhausted. */
 struct bytes schema_missing_link_target(struct arena *arena, struct bytes target,
                                         struct uuid link_id);

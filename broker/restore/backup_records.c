@@ -218,7 +218,8 @@ enum backup_verdict backup_record_compare(const struct image *image, const struc
     return compare_schemas(image_schemas(image), r);
 }
 
-enum err backup_record_check_id(const struct image *image, const struct backup_record *r)
+enum err backup_record_check_id(const struct image *image, struct bytes cluster,
+                                const struct backup_record *r)
 {
     struct stored_version version = {.subject = BYTES("")};
 
@@ -231,6 +232,9 @@ enum err backup_record_check_id(const struct image *image, const struct backup_r
 
         version = (struct stored_version){.subject = x->subject, .id = x->id};
     }
-    return version.id <= 0 ? OK
-                           : schema_missing_check_id(image, image_schemas(image), NULL, version);
+    if (version.id <= 0) {
+        return OK;
+    }
+    TRY(schema_missing_check_reservations(image_schemas(image), cluster, version));
+    return schema_missing_check_id(image, image_schemas(image), NULL, version);
 }

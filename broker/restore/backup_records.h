@@ -40,4 +40,5 @@ enum backup_verdict {
 
 enum backup_verdict backup_record_compare(const struct image *image, const struct backup_record *r);
 /* May a record of another cluster's backup be added? Fails like schema_missing_check_id() if records here use its schema id. */
-enum err backup_record_check_id(const struct image *image, const struct backup_record *r);
+enum err backup_record_check_id(const struct image *image, struct bytes cluster,
+                                const struct backup_record *r);

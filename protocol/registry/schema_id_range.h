@@ -3,6 +3,9 @@
 
 #include "base/bytes.h"
 
+/* See broker/image/schema_missing.h. */
+#define SCHEMA_RESERVATION_PREFIX "weir-reserved-ids/"
+
 enum {
     SCHEMA_RANGES_START = 100 * 1000 * 1000,
     SCHEMA_RANGES_END = 2100 * 1000 * 1000, /* exclusive */

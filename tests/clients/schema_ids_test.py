@@ -114,6 +114,43 @@ def a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema():
                 assert "schema id 2" in weir(new.at, "remote", "restore", "--all", "--read-only", "--accept-schema-conflicts")[1]
 
 
+def is_import_refused(at, export):
+    done = attempt(at, "schema", "import", "-", stdin=export)
+    return done.returncode != 0 and "restored records may use id" in done.stdout + done.stderr
+
+
+def ids_are_reserved_until_their_schemas_are_restored():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            archive(old.at, "orders", "--value-schema", str(add(old.at, "orders-value", record("Order"))), '{"f":1}')
+            await_snapshots(store, b"Order")
+        with Node(*settings) as new, Node() as other:
+            weir(new.at, "remote", "restore", "orders", "--force")
+            assert is_import_refused(new.at, EARLIER) and is_import_refused(new.at, EARLIER.replace("first", ":.team:orders-value"))
+            weir(other.at, "topic", "create", "stock", "-p", "1")
+            weir(other.at, "produce", "stock", "--value-schema", str(add(other.at, "stock-value", record("Stock"))), '{"f":1}')
+            retry(new.at, "link", "create", "dr", "--source", other.at)
+            until(lambda: "weir-reserved-ids/" in attempt(new.at, "link", "status", "dr").stdout, "the link's refusal")
+            assert rows(new.at, "schema", "list") == []
+            weir(new.at, "link", "alter", "dr", "--skip", "schemas")
+            weir(new.at, "remote", "restore", "--all", "--force")
+            weir(new.at, "schema", "import", "-", stdin=EARLIER.replace('"id":1', '"id":2'))
+
+
+def a_missing_id_is_reserved_until_its_topic_is_restored():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            archive(old.at, "orders", "a")
+            weir(old.at, "schema", "config", "weir-missing-schema/orders-value/1", "--compatibility", "none")
+            await_snapshots(store, b"orders-value/1")
+        with Node(*settings) as new:
+            assert attempt(new.at, "remote", "restore", "--all", "--force", "--replicas", "3").returncode != 0
+            assert rows(new.at, "topic", "list") == [] and is_import_refused(new.at, EARLIER)
+            weir(new.at, "schema", "import", "-", "--force", stdin=EARLIER)
+
+
 def a_restored_cluster_leaves_the_old_range():
     with directory() as (store, settings):
         with Node(*settings) as old:
@@ -169,6 +206,8 @@ if __name__ == "__main__":
     tests.test(a_restore_is_refused_if_an_id_means_another_schema)
     tests.test(a_restore_is_refused_if_records_use_one_of_its_ids)
     tests.test(a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema)
+    tests.test(ids_are_reserved_until_their_schemas_are_restored)
+    tests.test(a_missing_id_is_reserved_until_its_topic_is_restored)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
     tests.test(an_import_needs_force_for_an_id_that_records_use)

@@ -4,10 +4,13 @@
  */
 #include "tools/admin/restore_snapshot.h"
 
+#include "protocol/registry/schema_id_range.h"
 #include "schema/offset_fetch.h"
 #include "schema/remote_snapshots.h"
 #include "tools/admin/remote_topics.h"
 #include "tools/admin/share_group.h"
+#include "tools/registry/registry_address.h"
+#include "tools/registry/registry_client.h"
 
 #include <stdlib.h>
 
@@ -60,7 +63,7 @@ static int refuse_taken_id(struct cli *c, int32_t id)
         id);
 }
 
-int restore_check_schemas(struct cli *c, struct bytes cluster)
+static int check_schemas(struct cli *c, struct bytes cluster, bool *leaves_ids_free)
 {
     struct restore_remote_snapshot_request request = {
         .cluster = cluster, .skips_acls = true, .validate_only = true};
@@ -71,6 +74,8 @@ int restore_check_schemas(struct cli *c, struct bytes cluster)
                             response.error_message));
     struct bytes refusal = schemas_of(&response).refusal;
 
+    *leaves_ids_free =
+        response.lacks_schemas || (!cli_has(c, CLI_OPT_ALL) && schemas_of(&response).added > 0);
     if (refusal.at == NULL) {
         return response.taken_schema_id == 0 ? CLI_OK
                                              : refuse_taken_id(c, response.taken_schema_id);
@@ -84,6 +89,62 @@ int restore_check_schemas(struct cli *c, struct bytes cluster)
                     "schema\n  restore into a cluster without those schemas; if the topics "
                     "do not use this registry, add --accept-schema-conflicts",
                     BYTES_ARG(cluster));
+}
+
+int restore_check_schemas(struct cli *c, struct bytes cluster)
+{
+    return check_schemas(c, cluster, &(bool){false});
+}
+
+/* Sends a request about the reservation to the built-in registry. Every status but 200 is an error. */
+static enum err call_reservation(struct cli *c, struct bytes cluster, const char *method,
+                                 struct bytes body)
+{
+    const struct bytes scope =
+        arena_format(c->arena, SCHEMA_RESERVATION_PREFIX "%.*s", BYTES_ARG(cluster));
+    struct registry_call call = {
+        .method = method, .target = registry_target(c->arena, "/config/", scope, ""), .body = body};
+    struct registry_client *registry = NULL;
+
+    if (c->arena->exhausted ||
+        registry_connect_at(c, &(struct registry_address){0}, &registry) != CLI_OK) {
+        return fail(ERR_NOMEM, "out of memory");
+    }
+    enum err e = registry_send(registry, c->arena, &call);
+
+    e = e == OK ? registry_expect_ok(registry, &call, scope) : e;
+    registry_close(registry);
+    return e;
+}
+
+int restore_reserve_ids(struct cli *c, struct bytes cluster)
+{
+    bool leaves_ids_free = false;
+
+    CLI_TRY(check_schemas(c, cluster, &leaves_ids_free));
+    if (!leaves_ids_free || cli_has(c, CLI_OPT_DRY_RUN)) {
+        return CLI_OK;
+    }
+    if (call_reservation(c, cluster, "PUT", BYTES("{\"compatibility\":\"NONE\"}")) != OK) {
+        return cli_fail(c, CLI_REFUSED,
+                        "no topic was restored, because its schema ids cannot be reserved: %s\n  "
+                        "if the topics do not use this registry, add --accept-schema-conflicts",
+                        err_reason());
+    }
+    cli_note(
+        c,
+        "imports and links cannot add schema ids below %d until a restore with --all has succeeded",
+        SCHEMA_RANGES_START);
+    return restore_check_schemas(c, cluster); /* an id may have been taken since the first check */
+}
+
+void restore_release_ids(struct cli *c, struct bytes cluster)
+{
+    if (call_reservation(c, cluster, "GET", BYTES_NULL) == OK &&
+        call_reservation(c, cluster, "DELETE", BYTES_NULL) != OK) {
+        cli_note(c, "warning: the free schema ids stay reserved: %s", err_reason());
+    }
+    err_crumbs_reset();
 }
 
 /* `is_restored`: the snapshot was applied, or would be. */

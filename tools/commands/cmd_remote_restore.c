@@ -180,7 +180,7 @@ static int check_clusters(struct restore *r)
 }
 
 /* Topics that this cluster has already are not checked, so a command that was overridden once can be repeated. */
-static int check_schemas(struct restore *r)
+static int check_schemas(struct restore *r, int (*check)(struct cli *c, struct bytes cluster))
 {
     for (int32_t k = 0; k < r->list.clusters.len; k++) {
         bool is_used = false;
@@ -189,7 +189,7 @@ static int check_schemas(struct restore *r)
             is_used |= bytes_equal(r->chosen[i].cluster, r->list.clusters.at[k].name) &&
                        !is_restored(&r->chosen[i]) && !is(&r->chosen[i], "local");
         }
-        CLI_TRY(is_used ? restore_check_schemas(r->cli, r->list.clusters.at[k].name) : CLI_OK);
+        CLI_TRY(is_used ? check(r->cli, r->list.clusters.at[k].name) : CLI_OK);
     }
     return CLI_OK;
 }
@@ -464,7 +464,8 @@ int command_remote_restore(struct cli *c)
         return cli_fail(c, CLI_REFUSED, "this broker does not support --read-only; upgrade it");
     }
     CLI_TRY(cli_has(c, CLI_OPT_READ_ONLY) ? CLI_OK : check_clusters(&r));
-    CLI_TRY(cli_has(c, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) ? CLI_OK : check_schemas(&r));
+    CLI_TRY(cli_has(c, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) ? CLI_OK
+                                                        : check_schemas(&r, restore_reserve_ids));
     restore_report_begin(&r.report, c);
     if (cli_has(c, CLI_OPT_ALL) && r.list.hidden_count > 0) {
         restore_report_count(&r.report, remote_topics_report_hidden(c, &r.list));
@@ -472,11 +473,14 @@ int command_remote_restore(struct cli *c)
     if (cluster.len == 0 || restore_metadata(&r.report, cluster, &r.snapshot)) {
         /* A client or a link may have taken a schema id since the first check. */
         if (r.snapshot.has_schema_conflict && !cli_has(c, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) &&
-            check_schemas(&r) != CLI_OK) {
+            check_schemas(&r, restore_check_schemas) != CLI_OK) {
             restore_report_count(&r.report, CLI_REFUSED);
         } else {
             restore_topics(&r);
         }
+    }
+    if (cluster.len > 0 && r.report.failed == 0 && !r.report.is_dry_run) {
+        restore_release_ids(c, cluster);
     }
     if (cluster.len > 0 && r.report.exit != CLI_NO_SERVER) {
         restore_offsets(&r.report, cluster);

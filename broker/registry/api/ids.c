@@ -31,7 +31,8 @@ bool rest_assign_id(struct rest_call *x, struct bytes context, int32_t *out)
 {
     const int32_t highest = schema_store_highest_id(x->store, context);
 
-    if (x->request->shares_records || schema_ids_need_range(x->store, context)) {
+    if (x->request->shares_records || schema_missing_has_reservation(x->store) ||
+        schema_ids_need_range(x->store, context)) {
         return assign_from_range(x, context, out);
     }
     if (highest == INT32_MAX) {
@@ -60,7 +61,8 @@ bool rest_accept_id(struct rest_call *x, int32_t id)
     struct schema_change change;
 
     if (!rest_target_flag(&x->target, "weirSupplyMissing") &&
-        schema_missing_check_id(x->request->image, x->store, writing_link(x), version) != OK) {
+        (schema_missing_check_id(x->request->image, x->store, writing_link(x), version) != OK ||
+         schema_missing_check_reservations(x->store, BYTES(""), version) != OK)) {
         return rest_refuse(x, REST_NOT_PERMITTED, "The id is reserved, because %s%s", err_reason(),
                            x->request->is_copied ? "" : " (or add weirSupplyMissing=true)");
     }
@@ -109,7 +111,8 @@ bool rest_get_id_blocks(struct rest_call *x)
     struct rest_page page;
     int32_t previous = -1;
 
-    if (!rest_require(x, REGISTRY_MAY_DESCRIBE_CONFIGS, BYTES("")) || !rest_page_begin(x, &page)) {
+    if (!rest_require(x, REGISTRY_MAY_DESCRIBE_CONFIGS, BYTES("")) ||
+        !rest_needs(x, REGISTRY_ON_CONTROLLER) || !rest_page_begin(x, &page)) {
         return false;
     }
     for (int32_t at = 0; at < schema_store_schema_count(x->store) && rest_page_is_open(x, &page);
