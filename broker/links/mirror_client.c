@@ -155,6 +155,9 @@ static void place(struct mirror_partition *m, const struct metadata_response_par
         mirror_client_retry_after(m, KAFKA_LEADER_NOT_AVAILABLE);
         return;
     }
+    if (r->leader_epoch > m->leader_epoch) { /* a new leader may have used offsets again */
+        m->seen_end = 0;
+    }
     /* With this epoch a replaced leader refuses the fetch, instead of reporting that its log is shorter. */
     m->leader_epoch = r->leader_epoch < 0
                           ? -1
@@ -374,6 +377,7 @@ enum err mirror_client_join(struct mirror_partition *m, const struct link_record
         mirror_client_leave(m);
         TRY(client_of(m->partition->core->mirrors, link, &c));
         m->client = c;
+        m->seen_end = 0;
         m->failures = m->doubts = 0;
         m->skip_to = 0;
         mirror_error_set(m, NULL);

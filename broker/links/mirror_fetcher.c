@@ -251,6 +251,7 @@ static void take_response(struct mirror_fetcher *f)
         f->session_epoch = r->session_id == 0              ? 0
                            : f->session_epoch == INT32_MAX ? 1
                                                            : f->session_epoch + 1;
+        f->response_number = ++f->client->mirrors->responses;
         f->cursor = (struct mirror_cursor){0};
         f->has_records = f->has_compared = false;
         f->state = FETCHER_APPENDING;

@@ -20,6 +20,7 @@ struct mirror_core {
     struct list due;   /* struct mirror_partition: to be compared with the image in this turn */
     struct list ready; /* struct mirror_fetcher: has work for this turn */
     size_t fetcher_count;
+    uint64_t responses;           /* counts the fetch responses */
     struct mirror_fetcher *large; /* the one fetcher that may exceed its share of the memory */
     struct timer rescan; /* retries after a struct mirror_partition could not be allocated */
     bool is_stopped;
@@ -75,6 +76,9 @@ struct mirror_partition {
     uint64_t pending_us;
     int64_t newest_ms; /* largest timestamp of the last batch that was copied, or -1 */
     struct mirror_marks marks;
+    /* The source had all records below seen_end when the fetch response with this number arrived. */
+    uint64_t seen_response;
+    int64_t seen_end;
     int64_t tombstone_ms;        /* the last result of mirror_query_retention() */
     uint64_t tombstone_valid_us; /* when tombstone_ms expires */
     int64_t lost_from, lost_end;
@@ -155,6 +159,7 @@ struct mirror_fetcher {
     struct fetch_response response;
     struct list_offsets_request list_request;
     struct list_offsets_response list_response;
+    uint64_t response_number; /* mirror_core.responses when `response` arrived */
     struct mirror_cursor cursor;
     /* About the cursor's partition. Owned; may be NULL. */
     struct mirror_query *query;

@@ -9,6 +9,9 @@
  * A MISS     The source has no schema for it. Binary data can look like a new id in every record. So after MISSES_MAX misses in a row, the
  *            topic's ids are ignored for a while unless they are plausible. That time grows unless the topic has a subject.
  * PLAUSIBLE  It is in a header, or in a block of ids that either registry uses or will use next.
+ *
+ * A schema is registered before its records are written. So a miss, or the source's list of blocks, is valid only for the records that the
+ * source had before the request. The number of fetch responses so far serves as the clock for that.
  */
 #include "broker/links/mirror_schemas.h"
 
@@ -44,21 +47,27 @@ enum {
     SUSPENDED_US = 60 * US_PER_S,
     HELD_US = 3 * US_PER_S,
     HELD_REASON_BYTES = 256,
-    BLOCKS_US = 5 * US_PER_S, /* how long the list of blocks is used */
-    BLOCKS_MAX = 1 << 14,     /* of each registry */
+    BLOCKS_US =
+        5 * US_PER_S, /* how long this registry's blocks are used if the source lists none */
+    LISTING_INTERVAL_US = 20 * US_PER_MS, /* limits the load on the source's controller */
+    BLOCKS_MAX = 1 << 14,                 /* of each registry */
     PROBE_BYTES_MAX = 8 << 20,
     LOG_INTERVAL_US = 60 * US_PER_S,
 };
 
-/* Sorted. A numeric id is its own hash. */
+struct id_entry {
+    uint64_t hash;     /* a numeric id is its own hash */
+    uint64_t asked_at; /* of a miss: mirror_core.responses when the source was last asked */
+};
+
 struct id_set {
-    ARRAY_OF(uint64_t) hashes;
+    ARRAY_OF(struct id_entry) hashes; /* sorted */
 };
 
 /* The keys or the values of one topic. */
 struct subject_state {
     struct map_link link;
-    struct id_set admitted, confirmed;
+    struct id_set admitted, confirmed, missed;
     uint64_t admitted_until_us, ignored_until_us;
     uint32_t misses;
     uint64_t held_hash, held_until_us; /* the last id that was held */
@@ -82,6 +91,7 @@ struct mirror_schemas {
     enum { SCHEMAS_IDLE, SCHEMAS_PROBING, SCHEMAS_LISTING, SCHEMAS_COPYING } state;
     struct core *core;
     struct map subjects;
+    uint64_t asked_at;         /* mirror_core.responses when the current copy or listing began */
     uint64_t retry_us, log_us; /* the earliest times of the next request and the next warning */
     uint64_t failing_us, suspended_until_us; /* see FAILING_US_MAX */
 
@@ -100,7 +110,9 @@ struct mirror_schemas {
 
     /* For SCHEMAS_LISTING, which reads the source's blocks of ids. It also uses `probe` and `arena`. */
     struct id_set blocks;
-    uint64_t blocks_until_us;
+    uint64_t blocks_asked_at; /* if the source has listed them; otherwise 0 */
+    uint64_t blocks_until_us; /* if the source has not listed them */
+    uint64_t next_listing_us;
     struct registry_request_request list_request;
     struct registry_request_response list_response;
 };
@@ -134,6 +146,7 @@ static void forget_subjects(struct mirror_schemas *s)
         map_remove(&s->subjects, link);
         mem_free(subject->admitted.hashes.at);
         mem_free(subject->confirmed.hashes.at);
+        mem_free(subject->missed.hashes.at);
         mem_free(subject);
     }
 }
@@ -170,33 +183,53 @@ static struct subject_state *subject_of(const struct mirror_partition *m, bool i
     return subject;
 }
 
+static const struct id_entry *find_hash(const struct id_set *set, uint64_t hash)
+{
+    const int32_t at = LOWER_BOUND(i, set->hashes.len, set->hashes.at[i].hash < hash);
+
+    return at < set->hashes.len && set->hashes.at[at].hash == hash ? &set->hashes.at[at] : NULL;
+}
+
 static bool has_hash(const struct id_set *set, uint64_t hash)
 {
-    const int32_t at = LOWER_BOUND(i, set->hashes.len, set->hashes.at[i] < hash);
-
-    return at < set->hashes.len && set->hashes.at[at] == hash;
+    return find_hash(set, hash) != NULL;
 }
 
-/* A set that is full is emptied instead. */
+/* Adds or replaces the entry. A set that is full is emptied instead. */
+static void put_entry(struct id_set *set, struct id_entry entry)
+{
+    const int32_t len = set->hashes.len,
+                  at = LOWER_BOUND(i, len, set->hashes.at[i].hash < entry.hash);
+
+    if (!has_hash(set, entry.hash)) {
+        if (len == ADMITTED_MAX || ARRAY_ADD(ARRAY_HEAP, &set->hashes) == NULL) {
+            set->hashes.len = 0;
+            return;
+        }
+        memmove(set->hashes.at + at + 1, set->hashes.at + at, (size_t)(len - at) * sizeof(entry));
+    }
+    set->hashes.at[at] = entry;
+}
+
 static void add_hash(struct id_set *set, uint64_t hash)
 {
-    const int32_t len = set->hashes.len, at = LOWER_BOUND(i, len, set->hashes.at[i] < hash);
-
-    if (len == ADMITTED_MAX || ARRAY_ADD(ARRAY_HEAP, &set->hashes) == NULL) {
-        set->hashes.len = 0;
-        return;
-    }
-    memmove(set->hashes.at + at + 1, set->hashes.at + at, (size_t)(len - at) * sizeof(hash));
-    set->hashes.at[at] = hash;
+    put_entry(set, (struct id_entry){.hash = hash});
 }
 
-static bool is_admitted(struct subject_state *subject, uint64_t hash, uint64_t now_us)
+/* True if the id is admitted, or is a miss that is valid for the partition's current records. */
+static bool is_settled(struct subject_state *subject, uint64_t hash,
+                       const struct mirror_partition *m)
 {
+    const uint64_t now_us = m->partition->core->now_us;
+
     if (now_us >= subject->admitted_until_us) {
-        subject->admitted.hashes.len = 0;
+        subject->admitted.hashes.len = subject->missed.hashes.len = 0;
         subject->admitted_until_us = now_us + ADMITTED_US;
     }
-    return has_hash(&subject->admitted, hash);
+    const struct id_entry *miss = find_hash(&subject->missed, hash);
+
+    return has_hash(&subject->admitted, hash) ||
+           (miss != NULL && miss->asked_at >= m->seen_response);
 }
 
 static bool is_registered(const struct core *c, const char *subject, const struct wire_field *field)
@@ -220,7 +253,7 @@ static void log_missing(struct mirror_schemas *s, const char *subject, const cha
     }
 }
 
-static void admit(struct mirror_schemas *s, bool is_miss)
+static void count_miss(struct mirror_schemas *s, bool is_miss)
 {
     struct subject_state *subject = s->id.subject;
     const struct schema_range versions =
@@ -228,7 +261,6 @@ static void admit(struct mirror_schemas *s, bool is_miss)
     const uint32_t doublings_max = versions.first < versions.end ? 0 : IGNORE_DOUBLINGS;
 
     subject->misses = is_miss ? MIN(subject->misses + 1, MISSES_MAX + doublings_max) : 0;
-    add_hash(&subject->admitted, s->id.hash);
     if (subject->misses >= MISSES_MAX) {
         subject->ignored_until_us =
             s->core->now_us + backoff(IGNORE_US, UINT64_MAX, subject->misses - MISSES_MAX);
@@ -307,7 +339,11 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     const bool may_be_binary =
         (s->gives_up || s->has_url) && !missing_schema_may_collide(&id->field);
 
-    admit(s, result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && may_be_binary));
+    if (!has_hash(&id->subject->missed, id->hash)) {
+        count_miss(s, result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && may_be_binary));
+    }
+    put_entry(result == SCHEMA_UNKNOWN ? &id->subject->missed : &id->subject->admitted,
+              (struct id_entry){id->hash, s->asked_at});
     if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &id->field)) {
         log_missing(s, id->subject->name, reason);
     }
@@ -319,6 +355,7 @@ static void start_copy(const struct mirror_fetcher *f, const struct found_id *id
 
     s->id = *id;
     s->has_url = has_url;
+    s->asked_at = f->client->mirrors->responses;
     s->began_us = s->core->now_us;
     s->gives_up = s->core->now_us < s->suspended_until_us;
     s->copy =
@@ -380,7 +417,8 @@ static void renew_blocks(struct mirror_schemas *s, const struct json_node *liste
     int32_t block = 0;
 
     s->blocks.hashes.len = 0;
-    s->blocks_until_us = s->core->now_us + BLOCKS_US;
+    s->blocks_asked_at = listed != NULL ? s->asked_at : 0;
+    s->blocks_until_us = listed != NULL ? 0 : s->core->now_us + BLOCKS_US;
     for (size_t i = 0; listed != NULL && i < (size_t)listed->count; i++) {
         if (registry_json_number(&listed->items[i], 0, &block)) {
             add_block(s, block);
@@ -399,11 +437,14 @@ static void listing_ended(struct outbound_call *call, enum err e)
 
     ASSERT(s->state == SCHEMAS_LISTING);
     s->state = SCHEMAS_IDLE;
-    if (e == OK || e == ERR_UNSUPPORTED) {
+    if (e == OK && reply.status >= REGISTRY_SERVER_ERROR) {
+        count_failure(s);
+    } else if (e == OK || e == ERR_UNSUPPORTED) {
         const bool is_list = e == OK && reply.status == REGISTRY_OK &&
                              registry_parse_reply(&s->arena, &reply) == OK &&
                              reply.json->kind == JSON_KIND_ARRAY;
 
+        s->failing_us = is_list ? 0 : s->failing_us;
         renew_blocks(s, is_list ? reply.json : NULL);
     } else {
         s->retry_us = s->core->now_us + RETRY_US;
@@ -415,7 +456,13 @@ static void start_listing(const struct mirror_fetcher *f)
 {
     struct mirror_schemas *s = f->client->schemas;
 
+    if (s->core->now_us < s->next_listing_us) {
+        return;
+    }
     s->state = SCHEMAS_LISTING;
+    s->asked_at = f->client->mirrors->responses;
+    s->began_us = s->core->now_us;
+    s->next_listing_us = s->began_us + LISTING_INTERVAL_US;
     s->list_request = (struct registry_request_request){
         .method = BYTES("GET"),
         .target = arena_format(&s->arena, "/weir/id-blocks?limit=%d", BLOCKS_MAX),
@@ -492,12 +539,15 @@ static enum err check_id(struct scan *scan, struct found_id id)
         return fail(ERR_USAGE, "%s", subject->held_reason);
     }
     const bool may_ignore =
-        !id.resolves && !id.field.is_in_header && s->core->now_us < subject->ignored_until_us;
+        !id.resolves && !id.field.is_in_header &&
+        (s->core->now_us < subject->ignored_until_us || has_hash(&subject->missed, id.hash));
 
-    if (may_ignore && has_url && s->core->now_us >= s->blocks_until_us) {
+    if (may_ignore && (has_url || s->core->now_us < s->suspended_until_us) &&
+        s->core->now_us >= s->blocks_until_us) {
         renew_blocks(s, NULL); /* the step `schemas` copies all of a named registry */
     }
-    const bool has_blocks = s->core->now_us < s->blocks_until_us;
+    const bool has_blocks =
+        s->core->now_us < s->blocks_until_us || s->blocks_asked_at >= m->seen_response;
 
     if ((may_ignore && has_blocks && !is_plausible(s, &id.field)) || (id.is_own && id.is_unique)) {
         return OK;
@@ -534,9 +584,8 @@ static enum err check_field(struct scan *scan, bool is_key, const struct wire_fi
         return ERR_LIMIT;
     }
     side->passed = hash; /* if the id does not pass, the scan ends anyway */
-    return is_admitted(side->subject, hash, m->partition->core->now_us)
-               ? OK
-               : check_id(scan, look_up(scan, is_key, field, hash));
+    return is_settled(side->subject, hash, m) ? OK
+                                              : check_id(scan, look_up(scan, is_key, field, hash));
 }
 
 static void visit(struct batch_copy_visitor *visitor, const struct record *record)
@@ -573,11 +622,15 @@ static enum err scan_batch(struct scan *scan, const struct batch *b, size_t *byt
                             scan->link == NULL ? NULL : &scan->visitor);
 }
 
-enum err mirror_schemas_check(const struct mirror_partition *m, const struct batch *b,
-                              size_t *bytes)
+enum err mirror_schemas_check(struct mirror_partition *m, const struct batch *b, size_t *bytes)
 {
     struct scan scan = {.mirror = m};
 
+    /* Records that are fetched again keep their number, so that a slow registry's answers stay valid for them. */
+    if (batch_next_offset(&b->header) > m->seen_end) {
+        m->seen_end = MAX(m->source_end, batch_next_offset(&b->header));
+        m->seen_response = m->fetcher->response_number;
+    }
     TRY(scan_batch(&scan, b, bytes));
     m->fetcher->cursor.awaits_schema |= scan.verdict != OK;
     return OK;

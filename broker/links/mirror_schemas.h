@@ -9,8 +9,7 @@
 #include "protocol/record_batch.h"
 
 /* Like batch_copy_check(). It also sets awaits_schema in the fetcher's cursor if the batch needs mirror_schemas_await(). */
-enum err mirror_schemas_check(const struct mirror_partition *m, const struct batch *b,
-                              size_t *bytes);
+enum err mirror_schemas_check(struct mirror_partition *m, const struct batch *b, size_t *bytes);
 /* Takes the batches that may be appended off f->cursor.unscanned. If some are left, it returns ERR_LIMIT (call it again soon), or
  * another error with a reason (fetch them again later). */
 enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition *m);
