@@ -10,7 +10,7 @@ import uuid
 
 from acl_cluster import AUTHORIZER
 from ask import Client, accept, api
-from cli import CHECK, attempt, retry, weir
+from cli import CHECK, REFUSED, attempt, retry, weir
 from node import Node, Tests, until
 from registry import with_registry
 
@@ -129,16 +129,45 @@ def a_schema_that_the_link_may_not_read_is_reported_and_copied_later():
         retry(target.at, "link", "promote", "dr", "--dry-run")
 
 
-def appending_warns_about_a_schema_that_was_never_copied():
-    with Node() as old, Node() as live, tempfile.TemporaryDirectory() as folder:
-        fill(old, "pay-value")
-        saved = pathlib.Path(folder, "saved.jsonl")
-        saved.write_text(weir(old.at, "consume", "pay", "-e", "-o", "jsonl")[0], encoding="utf-8")
-        weir(live.at, "topic", "create", "pay", "-p", "1")
-        assert "weir schema import" in weir(live.at, "link", "append", "pay", str(saved))[1]
+def appending_refuses_a_schema_that_is_missing_or_differs():
+    with Node() as old, Node(FAST) as live, Node() as other, tempfile.TemporaryDirectory() as folder:
+        weir(old.at, "topic", "create", "pay", "-p", "1")
+        retry(live.at, "link", "create", "dr", "--source", old.at)
+        weir(live.at, "link", "status", "dr", "--wait", "60s")
+        weir(live.at, "link", "failover", "dr", "--yes")
+        weir(old.at, "produce", "pay", "--value-schema", str(add(old, "pay-value", "cents")), '{"cents":7}')
+        weir(old.at, "produce", "pay", stdin=b"\0\0\0\1\1binary\n")
+        retry(old.at, "link", "reverse", "dr", "--source", live.at, "--save-to", folder, "--yes")
+        [saved] = pathlib.Path(folder).glob("pay/*.jsonl")
+        append = ("link", "append", "pay", str(saved))
+        add(other, "pay-value", "items")
+        weir(other.at, "topic", "create", "pay", "-p", "1")
+        assert "means another schema" in weir(other.at, *append, expect=REFUSED)[1]
+        assert "weir schema import" in weir(live.at, *append, expect=REFUSED)[1]
         weir(live.at, "schema", "import", "-", stdin=weir(old.at, "schema", "export", "-")[0])
-        assert weir(live.at, "link", "append", "pay", str(saved))[1] == ""
-        assert weir(live.at, "consume", "pay", "-e", "--decode")[0] == '{"cents":7}\n'
+        assert weir(live.at, *append)[1] == ""
+        assert weir(live.at, "consume", "pay", "-e", "-n", "1", "--decode")[0] == '{"cents":7}\n'
+        pathlib.Path(f"{saved}.schemas").unlink()
+        assert "cannot be compared" in weir(live.at, *append, expect=REFUSED)[1]
+        weir(live.at, *append, "--accept-schema-conflicts")
+
+
+def a_new_schema_among_binary_data_arrives_with_its_record():
+    with Node() as source, Node("weir.link.sync.interval.ms=600000") as target:
+        def mirror(*ids):
+            weir(source.at, "produce", "pay", stdin=b"".join(number.to_bytes(5, "big") + b"\2\n" for number in ids))
+            count = weir(source.at, "consume", "pay", "-e", "-o", "jsonl")[0].count("\n")
+            until(lambda: attempt(target.at, "consume", "pay", "-e", "-o", "jsonl").stdout.count("\n") == count, "the records")
+
+        weir(source.at, "topic", "create", "pay", "-p", "1")
+        retry(target.at, "link", "create", "dr", "--source", source.at)
+        mirror(1, *range(800, 830))
+        # Id 5000 is in a new block, and the source did not know the other two when the link asked.
+        for version, number in enumerate((5000, 1, 800), 1):
+            line = json.dumps({"subject": "pay-value", "version": version, "id": number, "schema": json.dumps({"type": "int", "n": number})})
+            weir(source.at, "schema", "import", "-", stdin=f'{{"weirSchemaExport":1}}\n{line}\n{{"end":true}}\n')
+            mirror(number)
+            weir(target.at, "schema", "get", "--id", str(number))
 
 
 if __name__ == "__main__":
@@ -148,5 +177,6 @@ if __name__ == "__main__":
     tests.test(a_schema_that_the_link_may_not_read_is_reported_and_copied_later)
     tests.test(many_schemas_of_a_slow_registry_are_copied_without_pauses)
     tests.test(the_ids_of_a_second_source_are_compared_but_not_copied)
-    tests.test(appending_warns_about_a_schema_that_was_never_copied)
+    tests.test(appending_refuses_a_schema_that_is_missing_or_differs)
+    tests.test(a_new_schema_among_binary_data_arrives_with_its_record)
     tests.end()

@@ -8,13 +8,12 @@
 
 #include "base/durable_file.h"
 #include "protocol/record_batch.h"
-#include "protocol/registry/wire_format.h"
 #include "protocol/wire.h"
 #include "tools/client/producer.h"
 #include "tools/links/partition_pair.h"
 #include "tools/links/saved_file.h"
+#include "tools/links/saved_schemas.h"
 #include "tools/records/record_json.h"
-#include "tools/registry/schema_lookup.h"
 
 enum {
     SCRATCH_BYTES_MAX = 1 << 30,
@@ -30,8 +29,6 @@ struct appending {
     struct topic_side topic;
     struct arena scratch;
     struct producer *producer;
-    struct schema_lookup schemas;
-    bool has_warned; /* about a schema */
     const char *folder, *progress_name;
     uint64_t hash; /* of the topic's id and the file's lines */
     int64_t line_count, appended;
@@ -59,35 +56,17 @@ static enum err parse_line(struct appending *a, struct bytes line, struct record
     return OK;
 }
 
-/* A link copies no schema that only the saved records use. This is just a warning, because binary data can look like an id. */
-static void check_schema(struct appending *a, const struct record_json *r, bool is_key)
+/* A link copies no schema that only the saved records use, and both clusters may have given out its id. */
+static enum err check_schemas(const struct appending *a, struct bytes path)
 {
-    const struct bytes header =
-        is_key ? BYTES(WIRE_FORMAT_KEY_HEADER) : BYTES(WIRE_FORMAT_VALUE_HEADER);
-    struct record framed = {.value = is_key ? r->key : r->value};
-    struct wire_field field;
-    struct cached_schema found;
+    if (cli_has(a->cli, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) ||
+        saved_schemas_check(a->cli, a->topic.topic.name, path) == OK) {
+        return OK;
+    }
+    const struct bytes cause = arena_format(a->cli->arena, "%s", err_reason());
 
-    for (int32_t i = 0; i < r->header_count; i++) {
-        framed.value = bytes_equal(r->headers[i].key, header) ? r->headers[i].value : framed.value;
-    }
-    if (a->has_warned || !wire_format_find(&framed, false, &field) ||
-        (!field.has_guid && field.id <= 0)) {
-        return;
-    }
-    const struct schema_name name = {.id = field.id, .guid = field.guid};
-    const struct bytes subject = arena_format(
-        &a->scratch, "%.*s-%s", BYTES_ARG(a->topic.topic.name), is_key ? "key" : "value");
-
-    if (a->schemas.find(&a->schemas, &name, subject, &found) != OK) {
-        a->has_warned = true;
-        cli_note(a->cli,
-                 "warning: line %" PRId64
-                 " seems to use a schema that is unavailable here: %s\n  copy the old cluster's "
-                 "schemas with 'weir schema export' and 'weir schema import'",
-                 a->line + 1, err_reason());
-        err_crumbs_reset();
-    }
+    err_crumbs_reset();
+    return fail(ERR_USAGE, "%.*s (--accept-schema-conflicts appends anyway)", BYTES_ARG(cause));
 }
 
 /* A saved line begins with its topic, whose name needs no escapes. */
@@ -113,8 +92,6 @@ static enum err check_line(void *appending, struct bytes line)
 
     TRY(check_topic(a, line));
     TRY(parse_line(a, line, &record));
-    check_schema(a, &record, false);
-    check_schema(a, &record, true);
     a->hash = bytes_hash(line, a->hash);
     a->line++;
     return OK;
@@ -295,6 +272,7 @@ static enum err append_file(struct appending *a, struct bytes path)
     TRY(topic_side_load(c, c->arena, c->arguments[0], &a->topic));
     a->hash = bytes_hash((struct bytes){a->topic.topic.topic_id.at, sizeof(struct uuid)}, 0);
     TRY(saved_file_read(c, path, check_line, a));
+    TRY(check_schemas(a, path));
     a->line_count = a->line;
     a->line = 0;
     a->folder =
@@ -328,7 +306,6 @@ int command_link_append(struct cli *c)
         struct appending a = {.cli = c, .section_offset = -1, .partition = -1};
 
         arena_init(&a.scratch, SCRATCH_BYTES_MAX);
-        schema_lookup_init(&a.schemas, c);
         if (append_file(&a, c->arguments[i]) == OK) {
             cli_cell(table, c->arguments[i]);
             cli_cell_number(table, a.line_count - a.appended);
@@ -337,7 +314,6 @@ int command_link_append(struct cli *c)
             exit = cli_fail(c, i > 1 || a.partition >= 0 ? CLI_PARTLY : CLI_REFUSED,
                             "cannot append %.*s: %s", BYTES_ARG(c->arguments[i]), err_reason());
         }
-        schema_lookup_deinit(&a.schemas);
         arena_deinit(&a.scratch);
     }
     CLI_TRY(cli_table_end(table));

@@ -9,6 +9,7 @@
 #include "base/sort.h"
 #include "protocol/record_batch.h"
 #include "tools/links/saved_file.h"
+#include "tools/links/saved_schemas.h"
 #include "tools/records/record_json.h"
 
 #include <stdlib.h>
@@ -241,6 +242,11 @@ static enum err save_file(const struct reversal_plan *x, struct bytes directory,
         .suffix = bytes_of(suffixes[kind]),
         .fill = fill_file};
     TRY(saved_file_write(&s.file));
+    if (s.file.path.at != NULL && saved_schemas_write(c, x->old.topic.name, s.file.path) != OK) {
+        cli_note(c, "warning: 'weir link append' will be unable to compare the schemas of %.*s: %s",
+                 BYTES_ARG(s.file.path), err_reason());
+        err_crumbs_reset();
+    }
     if (s.file.has_others) {
         cli_note(c,
                  "warning: %.*s also has %s files of another failover; do not append those again",
