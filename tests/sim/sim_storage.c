@@ -204,7 +204,8 @@ static void open_ahead(struct storage_host *h, struct store_recovery *r)
     struct open_ahead_log logs[STORAGE_LOGS - 1];
 
     for (int i = 1; i < STORAGE_LOGS; i++) {
-        logs[i - 1] = (struct open_ahead_log){h->stores[i % h->cores], config_of(h, i)};
+        logs[i - 1] =
+            (struct open_ahead_log){h->stores[i * h->core_step % h->cores], config_of(h, i)};
         logs[i - 1].config.on_durable = NULL;
     }
     store_recover_open_ahead(r, logs, COUNT_OF(logs), STORAGE_CORES_MAX - 1);
