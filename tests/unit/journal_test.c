@@ -434,3 +434,25 @@ TEST(without_memory_an_entry_is_refused_and_nothing_changes)
     CHECK(commit(&b));
     end(&b);
 }
+
+/* A copy-on-write file system can refuse a write into preallocated space. */
+TEST(a_full_journal_has_room_for_the_retry_after_a_write_found_the_disk_full)
+{
+    struct bench b;
+
+    begin(&b);
+    while (b.shared.files.used.len < 4) {
+        CHECK_OK(add(&b, 8000));
+        CHECK(commit(&b));
+    }
+    sim_disk_fault_add(
+        sim_node_disk(b.node),
+        &(struct sim_disk_fault){.op = SIM_DISK_WRITE, .nth = 1, .err = ERR_NOSPACE});
+    CHECK_OK(add(&b, 100));
+    CHECK(begin_group(&b));
+    CHECK_ERR(journal_write(&b.shared.files.write), ERR_NOSPACE);
+    end_group(&b, ERR_NOSPACE);
+    CHECK_OK(journal_add(&b.member, &(struct journal_entry){.kind = JOURNAL_TRUNCATE}));
+    CHECK(commit(&b));
+    end(&b);
+}
