@@ -78,7 +78,7 @@ def wide_requests(cluster: WeirCluster, count: int) -> str:
         for _ in range(WARM_REQUESTS):
             patiently(send)
         before = {node: syncs_and_bytes(cluster, node) for node in nodes[1:] or nodes}
-        seconds = statistics.median(send() for _ in range(count))
+        seconds = statistics.median(patiently(send) for _ in range(count))
     syncs, written = max([b - a for a, b in zip(old, syncs_and_bytes(cluster, node))] for node, old in before.items())
     return f"{syncs / count:.1f} syncs per request, {written / count / PARTITIONS:.0f} disk bytes per record, p50 {seconds * 1000:.1f} ms"
 
