@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/sort.h"
+#include "protocol/batch_copy_range.h"
 #include "protocol/wire.h"
 
 #include <stdio.h>
@@ -68,6 +69,14 @@ static bool decode(const uint8_t *record, struct spilled_batch *b)
            b->last_offset >= b->offset_delta;
 }
 
+/* The time from which the record's expiry counts. The marks of redrives are kept longer, as in memory. */
+static int64_t idle_since_ms(const struct spilled_batch *b)
+{
+    return b->producer_id < COPY_RANGE_PRODUCER_MIN
+               ? b->append_time_ms
+               : MIN(b->append_time_ms, INT64_MAX - COPY_RANGE_KEPT_MS) + COPY_RANGE_KEPT_MS;
+}
+
 static enum err write_durably(struct env *env, const char *dir, const struct spill_file *f,
                               struct env_slice records)
 {
@@ -100,7 +109,7 @@ enum err spill_file_append(struct env *env, const char *dir, struct spill_file *
     for (const struct spilled_batch *b = batches; e == OK && b < batches + count; b++) {
         f->id_min = f->count == 0 ? b->producer_id : MIN(f->id_min, b->producer_id);
         f->id_max = MAX(f->id_max, b->producer_id);
-        f->newest_ms = MAX(f->newest_ms, b->append_time_ms);
+        f->newest_ms = MAX(f->newest_ms, idle_since_ms(b));
         f->end = MAX(f->end, MAX(b->last_offset, b->last_end) + 1);
         f->count++;
     }
@@ -120,7 +129,7 @@ static enum err read_records(struct env *env, int file, const struct spill_file 
 
             if (count * RECORD_BYTES > got || !decode(buffer + (count - 1) * RECORD_BYTES, &b)) {
                 r->lost_count++;
-            } else if (b.last_offset < f->end && b.append_time_ms >= f->expired_before_ms) {
+            } else if (b.last_offset < f->end && idle_since_ms(&b) >= f->expired_before_ms) {
                 b.last_end = b.last_end < f->end ? b.last_end : -1;
                 TRY(r->each(r, &b));
             }
