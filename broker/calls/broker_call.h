@@ -78,7 +78,7 @@ void broker_call_start(struct core *c, int32_t node, struct broker_call *call);
  * ended. */
 void broker_call_cancel(struct broker_call *call);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 /* Hooks that apply access checks, quotas and auditing to a call on the node that serves it. Quotas apply only to calls that are made
  * on behalf of a client. */

@@ -34,7 +34,7 @@ void metadata_sync_await(struct core *c, struct metadata_sync *sync, int64_t ver
 /* Prevents the call of done(). Does nothing if the wait is zeroed or has ended. */
 void metadata_sync_cancel(struct metadata_sync *sync);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 enum err metadata_syncs_open(struct core *c);
 void metadata_syncs_image_changed(struct core *c, const struct image *old);

@@ -14,7 +14,7 @@
  * tries another broker. A new connection still gets a response: the other brokers may be down, and tools must be able to show that.
  * It is new for ADMISSION_NEW_US from its first request after the login, because a TLS handshake and a login can take longer.
  *
- * OWNER  Each core, through its module hooks (broker/node_life.c). A single node never holds requests back.
+ * OWNER  Each core, through its module hooks (broker/node_modules.c). A single node never holds requests back.
  */
 #pragma once
 

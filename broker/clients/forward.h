@@ -13,7 +13,7 @@
  * serve it. */
 bool forward_request(struct exchange *e, struct bytes frame);
 
-/* Handlers of peer requests (broker/node_life.c). forward_serve_controller() runs on the controller's core 0.
+/* Handlers of peer requests (broker/node_modules.c). forward_serve_controller() runs on the controller's core 0.
  * forward_serve_produce() runs on the partition's core. */
 void forward_serve_controller(struct core *zero, const struct peer_message *m,
                               struct peer_request *q);

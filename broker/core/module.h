@@ -1,5 +1,5 @@
 /* broker/core/module.h: the hooks through which a core calls the broker's modules. The core itself depends on no module:
- * broker/node_life.c lists them, and each hook is called for all modules in that order. Any hook may be NULL.
+ * broker/node_modules.c lists them, and each hook is called for all modules in that order. Any hook may be NULL.
  */
 #pragma once
 

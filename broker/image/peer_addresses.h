@@ -3,7 +3,7 @@
  * The addresses of configured voters come from the settings (node_options.voters), and all others from registrations in the
  * metadata. Each core has its own connections (broker/peers/peers.h). Does nothing on a single node.
  *
- * OWNER    Each core, through the lifecycle table in broker/node_life.c.
+ * OWNER    Each core, through the lifecycle table in broker/node_modules.c.
  */
 #pragma once
 

@@ -13,7 +13,7 @@ struct link_status_response;
 void link_task_describe(const struct core *zero, struct uuid link_id, struct arena *arena,
                         struct link_status_response *out);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 enum err link_tasks_open(struct core *c);
 void link_tasks_image_changed(struct core *c, const struct image *old);

@@ -68,7 +68,7 @@ bool durable_map_has_room(const struct durable_map *s);
 /* Returns the violated invariant, or NULL. Call it between event loop iterations. */
 const char *durable_map_check(const struct durable_map *s);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 /* Retries the requests to a node that has died, without waiting for their timeout. */
 void durable_maps_peer_changed(struct core *on, int32_t node, bool alive);

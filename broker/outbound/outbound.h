@@ -105,5 +105,5 @@ struct bytes outbound_cluster_id(const struct outbound *o);
 /* Checks the syntax of outbound_options.bootstrap. ERR_USAGE. Any thread. */
 enum err outbound_check_bootstrap(struct bytes bootstrap);
 
-/* The free() hook for broker/node_life.c. It comes after the hooks that free clients. */
+/* The free() hook for broker/node_modules.c. It comes after the hooks that free clients. */
 void outbound_core_free(struct core *c);

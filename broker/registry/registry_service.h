@@ -40,7 +40,7 @@ bool registry_start(struct core *c, struct registry_exchange *x);
  * exchange must be cancelled before its memory is freed, even at shutdown. */
 void registry_cancel(struct registry_exchange *x);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 enum err registry_open(struct core *c);
 void registry_image_changed(struct core *c, const struct image *old);

@@ -67,7 +67,7 @@ bool audit_admits(const struct request *rq, const struct dispatch_row *row);
  * it when the handler has finished. */
 void audit_request(const struct request *rq, const struct dispatch_row *row);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 enum err audit_open(struct core *c);
 void audit_image_changed(struct core *c, const struct image *old);

@@ -40,5 +40,5 @@ uint64_t quota_buckets_seed(const struct quota_buckets *b);
 uint64_t quota_bucket_charge(struct quota_buckets *b, uint64_t key, uint64_t now_ns,
                              uint64_t cost_ns, uint64_t debt_ns_max);
 
-/* For broker/node_life.c. */
+/* For broker/node_modules.c. */
 void quota_buckets_free(struct core *c);

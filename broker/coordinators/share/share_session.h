@@ -69,7 +69,7 @@ void share_session_enter(struct share_session *s, struct share_session_fetch *fe
 /* Unregisters a fetch. Does nothing if it belongs to no session. */
 void share_session_leave(struct share_session_fetch *fetch);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 /* At shutdown: makes all fetches stop waiting. */
 void share_sessions_stop(struct core *c);

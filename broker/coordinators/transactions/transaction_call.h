@@ -28,7 +28,7 @@ struct transaction_place {
 void transaction_call_start(struct core *c, const struct transaction_place *to,
                             struct transaction_call *t);
 
-/* The peer message handler on the coordinator's node; registered in broker/node_life.c. */
+/* The peer message handler on the coordinator's node; registered in broker/node_modules.c. */
 void transaction_call_serve(struct core *on, const struct peer_message *m, struct peer_request *q);
 /* Frees the unfinished requests from other nodes. Call after all cores have stopped. */
 void transaction_calls_free(struct core *c);

@@ -58,5 +58,5 @@ static inline bool batch_validation_is_needed(const struct request *rq,
 
 void batch_validation_start(struct batch_validation *v);
 
-/* For broker/node_life.c, before the requests are freed. */
+/* For broker/node_modules.c, before the requests are freed. */
 void batch_validations_release(struct core *c);

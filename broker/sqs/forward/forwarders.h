@@ -33,7 +33,7 @@ struct forward_waiter {
 /* The waiter must live until done(), or until forwarders_release() has run on all cores. */
 void forward_waiter_start(struct core *from, struct forward_waiter *w);
 
-/* ---- for broker/node_life.c ---- */
+/* ---- for broker/node_modules.c ---- */
 
 enum err forwarders_open(struct core *c); /* before partitions_open() */
 void forwarders_partition_configured(struct partition *p);
