@@ -6,12 +6,13 @@
 
 struct core;
 
-/* A piece of work done a little at a time, after everything else of a turn: retention, expiry, checks.
- * run() does at most CORE_CHORE_US of it and says in how many microseconds it wants to go on: 0 in the next
- * turn, UINT64_MAX only after core_chore_wake(). Belongs to the module that adds it. */
+/* Background work, such as retention or expiry, that runs at the end of an event loop iteration.
+ * run() works for at most CORE_CHORE_US, and returns the microseconds until its next call: 0 for
+ * the next iteration, or UINT64_MAX to wait for core_chore_wake(). The module that adds a chore
+ * owns the struct. */
 struct core_chore {
     uint64_t (*run)(struct core *c, struct core_chore *chore);
-    struct core *core; /* the rest is the core's */
+    struct core *core; /* this and the following fields are private to the core */
     struct timer timer;
     struct list_link link;
 };

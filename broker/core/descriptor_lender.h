@@ -11,7 +11,7 @@
 struct core;
 
 struct descriptor_lender {
-    /* Returns how many the borrower may have now, including those that it has. */
+    /* Returns how many descriptors the borrower may hold now, including those already borrowed. */
     size_t (*available)(const struct core *zero);
     void (*set_borrowed)(struct core *zero, size_t count);
 };

@@ -34,11 +34,11 @@ struct fetch_memory {
     size_t allowance_count;
     size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
     size_t share_bytes;    /* the core's share of the memory limit */
-    size_t cache_bytes;    /* the part of that share that holds downloads from the object store */
+    size_t cache_bytes;    /* the part of share_bytes that holds downloads from the object store */
     struct list queue;     /* struct fetch_claim, ordered by since_us */
     struct list express_queue; /* the claims in `queue` that may use the express pool */
     size_t express_bytes;      /* the used part of the express pool */
-    size_t large_batch_bytes;  /* what an allowance counts as until large_batch_until_us */
+    size_t large_batch_bytes;  /* the size charged per allowance until large_batch_until_us */
     uint64_t large_batch_until_us;
     struct message wake;
     bool is_waking;
@@ -49,13 +49,13 @@ struct fetch_claim {
     /* When the client began to wait, possibly in an earlier request. 0 once it has got an allowance. */
     uint64_t since_us;
     bool has_allowance;
-    bool is_express; /* set by the owner: it may use the express pool */
+    bool is_express; /* set by the owner: the fetch may use the express pool */
 
     /* Private to fetch_memory.c. */
-    size_t counted_bytes; /* what its allowance counted as when it was granted */
+    size_t counted_bytes; /* the size charged for the allowance when it was granted */
     void (*resume)(struct fetch_claim *claim);
     struct core *core;
-    size_t express_bytes; /* its part of the express pool */
+    size_t express_bytes; /* the bytes that this claim holds in the express pool */
     struct list_link link, express_link;
     struct timer timer;
 };
@@ -76,7 +76,7 @@ void fetch_memory_finish(struct core *c, struct fetch_claim *claim, size_t bytes
 /* Gives up the allowance, the place in the queue and the part of the express pool, if the claim has any. */
 void fetch_memory_release(struct core *c, struct fetch_claim *claim);
 
-/* How many more bytes a fetch may read that has read or reserved `used_bytes`. */
+/* Returns how many more bytes a fetch may read after it has read or reserved `used_bytes`. */
 size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes);
 /* Counts bytes in lent_bytes while a read is in progress. Afterwards the caller lends what was really read. */
 void fetch_memory_reserve(struct core *c, size_t bytes);
@@ -88,8 +88,8 @@ void fetch_memory_return(struct core *c, size_t bytes);
 
 /* Call when a read has exceeded its room, because its first batch is that large. */
 void fetch_memory_note_batch(struct core *c, size_t bytes);
-/* False if the claim has read far more than its allowance counted as, and other responses have used up the memory meanwhile.
- * `bytes` is what the claim has been lent. */
+/* Returns false if the fetch must discard the `bytes` that it has read: they far exceed the size
+ * charged for its allowance, and other responses have used up the memory meanwhile. */
 bool fetch_memory_may_keep(const struct core *c, const struct fetch_claim *claim, size_t bytes);
 
 /* True if fetches cannot read because responses hold the memory. */

@@ -38,7 +38,7 @@ struct api_exchange {
      * ERR_CLOSED: no response. ERR_LIMIT: over a quota, or too busy. ERR_UNSUPPORTED, ERR_NOMEM. */
     enum err (*call)(struct api_exchange *x, const struct api_call *call, struct bytes *response);
     bool is_over;   /* set by call() on disconnect, timeout or node shutdown */
-    bool must_stop; /* set by call() with is_over, and in place of it for a call with may_finish */
+    bool must_stop; /* set by call() with is_over; a call with may_finish sets only this flag */
     uint32_t throttle_ms; /* set by call() when a quota rejects the request */
 
     enum http_status status;

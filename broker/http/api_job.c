@@ -59,7 +59,7 @@ static struct api_throttle *throttle_of(const struct api_job *job)
     return first;
 }
 
-/* The time that the current call may take; 0 if it must not be served. */
+/* Returns the time that the current call may take, or 0 if the call must be refused. */
 static uint64_t time_left_us(const struct api_job *job)
 {
     uint64_t now_us = job->jobs->core->now_us;

@@ -16,7 +16,7 @@ enum {
     API_LOGIN_THREADS = 2,
     API_JOBS_MAX = 64, /* running or queued jobs of each kind */
     API_JOB_US = 30 * 1000 * 1000,
-    API_FINISH_US = 10 * 1000 * 1000, /* added for calls with may_finish */
+    API_FINISH_US = 10 * 1000 * 1000, /* extra time for calls with may_finish */
     API_THROTTLES_MAX = 256,
 };
 
@@ -56,7 +56,8 @@ struct api_job {
     struct api_call current;
     struct client_request request;
     enum err result;
-    bool is_last, is_late; /* no call will be served any more; only those with may_finish will */
+    /* is_last: all further calls are refused. is_late: only calls with may_finish are served. */
+    bool is_last, is_late;
     struct arena call_arena;
     /* Used only by core 0. */
     struct broker_call call;

@@ -11,7 +11,7 @@
 
 /* Must be zero-initialized. */
 struct api_server {
-    struct http_login_queue logins; /* its helper threads also run the requests */
+    struct http_login_queue logins; /* the queue's helper threads also run API requests */
     struct http_identities identities;
     struct http_sessions cookies;
 };

@@ -17,7 +17,8 @@
 
 enum {
     DRAIN_US = 250 * 1000,
-    STEPS_PER_TURN = 16,    /* reads and pipelined requests of one connection */
+    /* limit on one connection's reads and pipelined requests per loop iteration */
+    STEPS_PER_TURN = 16,
     SMALL_BYTES = 32 << 10, /* see http_server_options.memory_bytes_max */
 };
 
@@ -262,7 +263,8 @@ void http_respond(struct http_request *rq, const struct http_response *r)
     struct http_connection *c = CONTAINER_OF(rq, struct http_connection, request);
 
     ASSERT(c->state == HTTP_SERVING);
-    /* The handler may have changed something, and must then not be reported as failed. Such responses are small. */
+    /* Only a large response to a GET may be refused. Another method may have changed something, and
+     * must not be reported as failed. */
     if (r->body.len > SMALL_BYTES && bytes_equal(rq->message->method, BYTES("GET")) &&
         !fits(c, r->body.len)) {
         refuse(c, HTTP_UNAVAILABLE, BUSY_TEXT);
@@ -393,7 +395,7 @@ static bool read_ahead(struct http_connection *c)
     return (cancels && c->unparsed.len == 0) || watch(c, 0);
 }
 
-/* The poller does not report these bytes. */
+/* Returns true if input is already buffered in memory, where the poller cannot see it. */
 static bool has_buffered_input(const struct http_connection *c)
 {
     return (c->state == HTTP_READING || c->state == HTTP_DRAINING) &&

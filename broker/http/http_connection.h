@@ -13,7 +13,7 @@ enum { HTTP_INPUT_BYTES = 16 << 10 };
 struct http_connection {
     struct http_request request; /* the creator sets `peer` and `local` */
     struct core_socket socket;   /* the creator sets `socket` */
-    struct http_pool *pool;      /* NULL until it is opened */
+    struct http_pool *pool;      /* NULL until http_connection_open() */
 
     /* The remaining fields are private. */
     struct list_link link;      /* in pool->idle or pool->busy */
@@ -29,18 +29,18 @@ struct http_connection {
     bool is_advancing, is_refused;
     bool is_last;            /* the connection closes after the current or next response */
     struct bytes head, body; /* what is left to send */
-    enum err send_result;    /* ERR_AGAIN while there is some */
+    enum err send_result;    /* ERR_AGAIN while bytes remain to be sent */
     size_t bytes_in_time;    /* transferred since the deadline was set */
     struct bytes unparsed;   /* in pool->input during a read, otherwise in `saved` */
     struct buf saved;
-    size_t memory_bytes; /* its part of pool->memory_bytes */
+    size_t memory_bytes; /* this connection's part of pool->memory_bytes */
 };
 
 /* Must be zero-initialized. */
 struct http_pool {
     struct core *core;
     const struct http_server_options *options;
-    /* The connection is closed, and its memory is the creator's again. */
+    /* Called after the connection has closed. The creator may now free it. */
     void (*ended)(struct http_pool *pool, struct http_connection *c);
     void (*became_idle)(struct http_pool *pool); /* may be NULL */
 

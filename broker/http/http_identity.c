@@ -24,7 +24,7 @@ struct entry {
     struct crypto_digest digest;
     struct arena arena;
     struct http_login_check check;
-    struct bytes listener; /* that checks the credentials */
+    struct bytes listener; /* the Kafka listener that checks the credentials */
     uint64_t stamp;        /* http_login_stamp() from before the check */
     uint64_t began_us, expires_us;
     bool is_verified;

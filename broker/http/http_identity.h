@@ -13,10 +13,10 @@
 
 enum {
     HTTP_IDENTITY_US = 60 * 1000 * 1000,
-    HTTP_IDENTITIES_MAX = 4096,     /* cached headers of a core */
-    HTTP_IDENTITY_CHECKS_MAX = 256, /* checks under way of a core */
+    HTTP_IDENTITIES_MAX = 4096,     /* cached headers per core */
+    HTTP_IDENTITY_CHECKS_MAX = 256, /* concurrent checks per core */
     HTTP_IDENTITY_KEY_BYTES = 32,
-    HTTP_SIGNING_KEYS_MAX = 256, /* cached keys of a core */
+    HTTP_SIGNING_KEYS_MAX = 256, /* cached signing keys per core */
 };
 
 /* The settings of a service's listener. */
@@ -50,7 +50,7 @@ struct http_identity {
     enum { HTTP_REFUSAL_OTHER, HTTP_REFUSAL_MALFORMED, HTTP_REFUSAL_OVERLOADED } refusal;
     enum http_status status; /* HTTP_OK, or the status with which to refuse the request */
     const char *why;         /* the message for that refusal */
-    uint64_t retry_us;       /* with HTTP_TOO_MANY_REQUESTS */
+    uint64_t retry_us;       /* how long the client must wait after HTTP_TOO_MANY_REQUESTS */
     struct bytes principal;  /* in the request's memory; null for an anonymous client */
     uint64_t expires_us;     /* after a form login: when its token expires, or 0 for never */
     uint64_t stamp;          /* after a form login: the user's http_login_stamp() */
@@ -74,5 +74,5 @@ void http_identify(struct http_identities *ids, struct http_identity *identity);
 void http_identify_form(struct http_identities *ids, struct http_identity *identity);
 /* Returns the Retry-After header line of a throttled login, in the request's memory, or NULL for any other result. */
 const char *http_identity_retry_header(const struct http_identity *identity);
-/* done() will not be called. Does nothing if it has been. */
+/* Cancels the identification, so that done() is not called. Does nothing after done() has run. */
 void http_identity_cancel(struct http_identity *identity);

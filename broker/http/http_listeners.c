@@ -24,7 +24,7 @@ static const struct http_service *const services[SERVICE_COUNT] = {
 
 struct http_listeners {
     struct http_service_listener
-        *services[SERVICE_COUNT]; /* NULL: not offered. Any core may read these. */
+        *services[SERVICE_COUNT]; /* NULL for a service that is off. Any core may read the array. */
     struct http_server *metrics, *console;
     struct monitoring monitoring;
     struct api_server api;

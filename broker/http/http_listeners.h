@@ -18,7 +18,7 @@ enum { METRICS_CLIENTS_MAX = 16, HTTP_CLIENTS_MAX = 64 };
 enum err http_listeners_open(struct core *zero, const struct descriptor_lender *lender);
 /* Returns the console's URL for a local browser, or "" if there is no console. Constant once the cores are running. */
 const char *http_listeners_url(const struct core *zero);
-/* The same for the schema registry, and for the SQS and SNS APIs. */
+/* Like http_listeners_url(), for the schema registry and for the SQS and SNS APIs. */
 const char *http_listeners_registry_url(const struct core *zero);
 const char *http_listeners_sqs_url(const struct core *zero);
 /* Returns how many file descriptors are reserved for the connections of the services. */

@@ -13,10 +13,10 @@
 
 enum { HTTP_CREDENTIALS_BYTES_MAX = 32 << 10 };
 
-/* What decides which logins a request may use. */
+/* The properties of a request that determine which login methods it may use. */
 struct http_scope {
     enum config_key tls_listener; /* the setting that names the HTTP listener's TLS listener */
-    bool is_local;                /* http_is_local() */
+    bool is_local;                /* the result of http_is_local() */
 };
 
 /* The authentication that this node's client listeners require and offer. */

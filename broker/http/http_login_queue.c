@@ -45,7 +45,7 @@ static void job_done(struct api_job *job)
 static void start_job(struct http_login_queue *q, struct http_login_check *check)
 {
     struct core *zero = q->jobs.core;
-    /* The settings of listeners may have changed since the home core looked. */
+    /* The listeners' settings may have changed since the home core started the check. */
     struct login_methods methods = http_login_methods(zero, check->scope);
     bool by_password = check->credentials.token.len == 0;
     bool is_offered = by_password ? methods.password : methods.token;

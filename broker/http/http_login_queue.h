@@ -15,14 +15,15 @@ struct http_login_queue {
     struct list waiting, running;
 };
 
-/* It is lent to core 0 until done() is called. At shutdown done() may not be called; free the check after all cores have stopped. */
+/* One check of credentials. Core 0 owns the struct until done() is called. At shutdown done() may
+ * not be called; free the check after all cores have stopped. */
 struct http_login_check {
     struct core *home;
     struct sasl_credentials credentials;
     struct http_scope scope;
     struct env_address peer, local;
-    struct arena *arena;                          /* for the principal */
-    void (*done)(struct http_login_check *check); /* on the home core */
+    struct arena *arena;                          /* the principal is allocated here */
+    void (*done)(struct http_login_check *check); /* called on the home core */
 
     /* The result. */
     enum { HTTP_LOGIN_UNCHECKED, HTTP_LOGIN_ACCEPTED, HTTP_LOGIN_REJECTED } result;

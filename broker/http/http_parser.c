@@ -17,7 +17,7 @@ struct http_parser {
     struct http_message message;
     enum http_status refusal;
     bool has_head, expects_continue;
-    size_t fed; /* bytes of this request */
+    size_t fed; /* bytes of this request that were parsed so far */
     struct bytes target;
     struct buf body;
     size_t body_bytes_max;

@@ -21,7 +21,7 @@ struct server_pool {
 struct accepted {
     struct http_connection connection;
     struct message message;
-    struct list_link link; /* http_server.accepted */
+    struct list_link link; /* in http_server.accepted */
     struct http_server *server;
     int pool_index;
     bool is_over_limit;
@@ -45,7 +45,8 @@ size_t http_server_connections_max(const struct http_server *s)
            (o->lender == NULL ? 0 : MIN(o->lender->available(s->core), o->borrowed_max));
 }
 
-/* Call when the number of connections has changed. One that is over the limit is not borrowed. */
+/* Tells the lender how many descriptors are borrowed. Call it when the number of connections
+ * changes. A connection over the limit does not count as borrowed. */
 static void update_loan(struct http_server *s)
 {
     const struct http_server_options *o = &s->options;
@@ -73,7 +74,8 @@ static void returned(struct core *on, struct message *m)
     accepted_free(CONTAINER_OF(m, struct accepted, message));
 }
 
-/* While the node is taken apart, no core reads messages, and http_server_close() frees the connection. */
+/* During the node's teardown, no core reads messages, and http_server_close() frees the
+ * connection. */
 static void connection_ended(struct http_pool *pool, struct http_connection *c)
 {
     struct accepted *a = CONTAINER_OF(c, struct accepted, connection);
@@ -109,7 +111,7 @@ static bool has_room(struct acceptor *acceptor)
             (s->options.on_all_cores || !list_empty(&s->pools[0].pool.idle)));
 }
 
-/* Among equals, the pools take turns. */
+/* Pools with the same number of connections are chosen in rotation. */
 static int choose_pool(const struct http_server *s, bool wants_fullest)
 {
     int best = (s->last_pool + 1) % s->pool_count;
@@ -207,7 +209,7 @@ void http_server_close(struct http_server *s)
     list_for_each (&s->accepted, link) {
         struct accepted *a = CONTAINER_OF(link, struct accepted, link);
 
-        if (a->connection.pool == NULL) { /* it never arrived at its core */
+        if (a->connection.pool == NULL) { /* the connection never reached its core */
             env_close_socket(s->core->env, a->connection.socket.socket);
         }
         accepted_free(a);

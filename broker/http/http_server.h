@@ -58,15 +58,16 @@ struct http_server_options {
     /* At this limit, an idle keep-alive connection is closed to make room. If there is none, clients wait in the accept queue. A
      * server on all cores then serves one more connection at a time, and closes it after one request. */
     size_t connections_max;
-    /* May be NULL. The limit is higher by what it lends, up to `borrowed_max`. */
+    /* May be NULL. Borrowed descriptors raise connections_max by up to `borrowed_max`. */
     const struct descriptor_lender *lender;
     size_t borrowed_max;
     size_t body_bytes_max;
-    /* Per core, for the requests and unsent responses of all connections; 0: no limit. Beyond it, large requests and large responses
-     * get status 503, and beyond twice as much, small ones that have to wait. The only one of a core is never refused. */
+    /* The limit per core for requests and unsent responses; 0 means no limit. Above the limit,
+     * large requests and responses get status 503. Above twice the limit, small ones that have to
+     * wait get 503 too. A core's only request is never refused. */
     size_t memory_bytes_max;
     uint64_t idle_us;  /* how long a connection may be idle after a response; 0: HTTP_CLIENT_US */
-    bool on_all_cores; /* each connection goes to the core that has the fewest */
+    bool on_all_cores; /* each new connection goes to the core with the fewest connections */
     bool
         cancels_on_close; /* a request ends as soon as its client closes the connection or its sending side */
     bool has_quota;  /* connection_creation_rate quotas apply */
@@ -86,7 +87,7 @@ struct http_server;
 enum err http_server_open(struct core *c, const struct http_server_options *options,
                           struct http_server **out);
 uint16_t http_server_port(const struct http_server *s);
-/* The current limit. On the accepting core. */
+/* Returns the current connection limit. Call it on the accepting core. */
 size_t http_server_connections_max(const struct http_server *s);
 /* Closes the listening socket. */
 void http_server_stop_accepting(struct http_server *s);

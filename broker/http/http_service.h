@@ -26,7 +26,8 @@ struct http_service {
     enum config_key listener, connections_max;
     struct http_identity_settings logins;
     size_t body_bytes_max;
-    bool borrows_descriptors; /* few are reserved, and the rest come from the lender */
+    /* the service reserves few descriptors, and borrows the others from the lender */
+    bool borrows_descriptors;
     /* May be NULL. Fails with ERR_USAGE if the service's other settings are wrong. */
     enum err (*check_settings)(const struct config *config);
     /* A service sets one of these. serve() takes passwords and tokens. serve_signed() gets a call without a principal, and identifies

@@ -31,7 +31,7 @@ bool http_signature_is_name(struct bytes text)
 
 /* ---- the query ---- */
 
-/* A plus is a space, as it is when the query is read as a form. */
+/* Decodes '+' as a space, like the parser of forms. */
 static struct bytes decoded(struct arena *a, struct bytes text)
 {
     return percent_decode(a, text, PERCENT_PLUS_IS_SPACE);
@@ -40,7 +40,7 @@ static struct bytes decoded(struct arena *a, struct bytes text)
 struct query {
     struct sigv4_field *fields;
     uint32_t count;
-    struct bytes signature; /* is not among the fields */
+    struct bytes signature; /* kept apart from the query's other fields */
 };
 
 static enum err read_query(struct arena *a, struct bytes text, struct query *out)
@@ -91,7 +91,7 @@ static struct bytes part_of(struct bytes authorization, const char *name)
     return BYTES_NULL;
 }
 
-/* Returns -1 if they are not all digits. */
+/* Parses a decimal number at position `from`. Returns -1 if a character is not a digit. */
 static int digits_at(struct bytes text, size_t from, size_t count)
 {
     int value = 0;

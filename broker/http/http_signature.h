@@ -8,14 +8,14 @@
 #include "protocol/sigv4.h"
 
 enum {
-    HTTP_SIGNATURE_NAME_BYTES_MAX = 64, /* of a region or a service */
+    HTTP_SIGNATURE_NAME_BYTES_MAX = 64, /* longest name of a region or a service */
     HTTP_SIGNATURE_EXPIRES_S_MAX = 7 * 24 * 60 * 60,
 };
 
 /* What the client says about its signature. The fields point into the message or the arena. */
 struct http_signature {
     struct bytes key_id, region, service;
-    struct bytes time; /* as sent; `time_ms` is its value */
+    struct bytes time; /* the timestamp as sent; `time_ms` is the parsed value */
     int64_t time_ms;
     int64_t expires_s; /* 0 unless the URL is presigned */
     struct bytes signed_headers, hex;

@@ -46,7 +46,8 @@ static void audit(const struct check *c, enum audit_kind kind, struct bytes prin
                                                     .reason = bytes_of(reason)});
 }
 
-/* An unknown id is not audited as the claimed name, because a client may have sent its secret in that place. */
+/* An unknown key id is left out of the audit record, because the client may have sent its secret as
+ * the id by mistake. */
 static struct key_login failed(const struct check *c, const struct access_key_record *key,
                                const char *reason, struct key_login refusal)
 {
@@ -66,7 +67,8 @@ static struct key_login failed(const struct check *c, const struct access_key_re
     return refusal;
 }
 
-/* SDKs recognize the first words, and correct their clock. Returns null if the time is acceptable. */
+/* Returns why the signature's time is refused, or null if the time is acceptable. SDKs recognize
+ * the first words of the message, and correct their clock. */
 static struct bytes time_refusal(struct check *c)
 {
     const struct http_signature *s = &c->signature;

@@ -18,19 +18,20 @@ enum key_login_result {
     KEY_LOGIN_MALFORMED,
     KEY_LOGIN_NEEDS_TLS,
     KEY_LOGIN_UNKNOWN_KEY,
-    KEY_LOGIN_MISMATCH,  /* or the signature's time is too far off */
-    KEY_LOGIN_THROTTLED, /* it failed, as too many from its address have */
+    KEY_LOGIN_MISMATCH,  /* the signature is wrong, or its time is too far off */
+    KEY_LOGIN_THROTTLED, /* the login failed, and its address has too many failures */
     KEY_LOGIN_NO_MEMORY,
 };
 
 /* The strings are in the request's arena. */
 struct key_login {
     enum key_login_result result;
-    struct bytes why;       /* for the client, unless it is accepted */
+    struct bytes why;       /* the error message for the client if the login is refused */
     struct bytes principal; /* null for an anonymous client */
     struct bytes region;    /* null if the request names none */
     struct bytes key_id;    /* null unless a signature was verified */
-    struct bytes service;   /* of that signature; the caller must check it */
+    /* the service that the verified signature names; the caller must check it */
+    struct bytes service;
 };
 
 /* `listener` is the name for the audit trail. Failures, and the first success of a key and address in each HTTP_IDENTITY_US, are

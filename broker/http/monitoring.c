@@ -10,7 +10,7 @@
 #include "broker/controller/readiness.h"
 
 struct shared_page {
-    struct list_link link; /* monitoring.pages */
+    struct list_link link; /* in monitoring.pages */
     struct monitoring *monitoring;
     struct metrics_page *page;
     enum metrics_names names;
@@ -19,7 +19,7 @@ struct shared_page {
 };
 
 struct scrape {
-    struct list_link link; /* monitoring.scrapes, until it has a response */
+    struct list_link link; /* in monitoring.scrapes until the scrape has a response */
     struct monitoring *monitoring;
     struct http_request *rq;
     enum metrics_names names;

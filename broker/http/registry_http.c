@@ -19,7 +19,7 @@ enum { RESPONSE_TYPES = 3, ERROR_BYTES_MAX = 1024 };
 struct registry_call {
     struct registry_exchange exchange;
     struct http_request *rq;
-    const char *type; /* of the response */
+    const char *type; /* the media type of the response */
 };
 
 static void refuse(struct http_request *rq, enum http_status status, const char *headers,
@@ -84,7 +84,8 @@ static void start(struct http_call *call, const char *type)
     }
 }
 
-/* Clients compare Confluent's message. The type that curl sends by default gets advice instead. */
+/* Returns Confluent's exact message, because clients compare it. For curl's default content type,
+ * returns advice instead. */
 static const char *unsupported_type_text(struct bytes type)
 {
     return bytes_starts_with(type, BYTES("application/x-www-form-urlencoded"))

@@ -86,7 +86,7 @@ static void exchange_init(struct exchange *x, struct http_request *rq)
     sqs_call_init(&x->call);
 }
 
-/* For a request that has no call. */
+/* Responds with an error to a request that has no struct sqs_call. */
 static void reject(struct http_request *rq, enum sqs_error error, struct bytes why)
 {
     struct exchange x;
@@ -202,7 +202,8 @@ static void serve_signed(struct http_call *http, struct http_identities *ids)
         reject(rq, SQS_INVALID_ACTION, BYTES("The SQS and SNS APIs take only POST and GET."));
         return;
     }
-    /* Before the login, because no access key can exist yet. */
+    /* Check the feature level before the login, because a cluster at a lower level has no access
+     * keys. */
     const struct sqs_failure level = sqs_level_failure(rq->core);
     if (level.error != SQS_OK) {
         reject(rq, level.error, level.message);

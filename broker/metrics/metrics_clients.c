@@ -58,7 +58,8 @@ static bool admit(struct metrics_clients *m, size_t series, size_t bytes)
 void metrics_clients_gather_summaries(struct metrics_clients *m, const struct core *on)
 {
     for (const struct telemetry_client *c = NULL; (c = telemetry_client_next(on, c)) != NULL;) {
-        size_t series = c->metrics.problem == PUSH_COMPLETE ? 2 : 3; /* INFO, AGE and PROBLEM */
+        /* one series each for INFO, AGE and, after a problem, PROBLEM */
+        size_t series = c->metrics.problem == PUSH_COMPLETE ? 2 : 3;
 
         for (int f = 0; f < FIGURE_COUNT; f++) {
             series += c->metrics.figures[f] >= 0;

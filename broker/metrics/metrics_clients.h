@@ -14,14 +14,14 @@ enum { METRICS_CLIENTS_BYTES_MAX = 16 << 20 };
 struct metrics_clients {
     struct telemetry_snapshot summaries, details;
     size_t series_left, bytes_left, left_out;
-    /* What is written next. */
+    /* The position of the next series to write. */
     size_t family;
     const struct telemetry_copy *next;
 };
 
 void metrics_clients_init(struct metrics_clients *m, const struct config *config,
                           struct arena *arena);
-/* Call the first on every core, and then the second on every core. */
+/* Call the first function on every core before calling the second on any core. */
 void metrics_clients_gather_summaries(struct metrics_clients *m, const struct core *on);
 void metrics_clients_gather_points(struct metrics_clients *m, const struct core *on);
 /* Writes the series of one client in one family. Returns false when everything is written. */

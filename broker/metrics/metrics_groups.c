@@ -84,7 +84,8 @@ static void write_lags(const struct metrics_cursor *p)
     write_each(p, lag_of);
 }
 
-/* Committed partitions of an existing topic whose end offset this node does not know. */
+/* Counts the partitions of an existing topic that have a committed offset, but whose end offset
+ * this node does not know. */
 static int64_t count_unmeasured(const struct metrics_cursor *p)
 {
     int64_t count = 0, lag;

@@ -11,7 +11,7 @@
 
 /* One partition of a mirror. -1 means unknown. */
 struct metrics_mirror {
-    bool is_led; /* by this node; otherwise the rest is not set */
+    bool is_led; /* this node leads the partition; if false, the other fields are unset */
     int64_t lag_records, lag_ms, source_age_ms;
 };
 

@@ -6,7 +6,8 @@
 
 enum {
     SERIES_OF_SHARE = 8 + SHARE_OUTCOME_COUNT,
-    /* What the figures of one share group cost, in visits. On a queue topic the backlog of every band is counted. */
+    /* The cost of gathering one share group, in the tour's unit of work (visits). A queue topic
+     * costs more, because the backlog of every band is counted. */
     SHARE_VISITS = 16,
     SHARE_VISITS_OF_QUEUE = 1024,
 };
@@ -35,7 +36,8 @@ void metrics_queues_gather(struct metrics_tour *t, struct partition *p)
     share_metrics_of(p, take_share, t);
 }
 
-/* Every series has the labels group, topic and partition. `label` is one more, or NULL. */
+/* Every series has the labels group, topic and partition. `label` names an additional label, or
+ * NULL. */
 static void write_share_series(const struct metrics_cursor *p, const char *label, const char *of,
                                int64_t value)
 {

@@ -14,7 +14,8 @@ static void write_partition_count(const struct metrics_cursor *p)
     metrics_value(p, topic->partition_count);
 }
 
-/* A figure at this offset of struct metrics_usage, for a topic that has or had a replica here. */
+/* Writes the field of struct metrics_usage at `offset`, if the topic has or had a replica on this
+ * node. */
 static void write_usage(const struct metrics_cursor *p, size_t offset)
 {
     uint64_t value;
@@ -67,7 +68,7 @@ static void write_ranges(const struct metrics_cursor *p, bool ends)
     }
 }
 
-/* A single node has no series about replicas. */
+/* A single-node cluster omits the series about replicas. */
 static void write_replicas(const struct metrics_cursor *p,
                            int64_t (*value)(const struct image_topic *topic, int32_t partition))
 {

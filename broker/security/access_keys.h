@@ -14,7 +14,7 @@ enum { ACCESS_KEYS_MAX = 10000, ACCESS_KEYS_PER_USER_MAX = 10 };
 
 /* The principal's name without its prefix. It points into the record. */
 struct bytes access_key_user(const struct access_key_record *key);
-/* These take time in proportion to the number of all keys. */
+/* These functions scan the keys of all users. */
 int32_t access_keys_count(const struct image *image, struct bytes user);
 /* Inside decide(): removes the keys of the users for which `matches` is true, and returns their number. */
 int32_t access_keys_remove(struct metadata *m,

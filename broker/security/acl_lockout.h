@@ -20,10 +20,11 @@ struct acl_lockout {
     struct uuid
         origin; /* local ACLs with this origin are earlier copies, so no node needs them; may be zero */
     bool
-        nodes_use_default; /* they may have ClusterAction only through allow.everyone.if.no.acl.found */
+        /* the nodes may have ClusterAction only through allow.everyone.if.no.acl.found */
+        nodes_use_default;
 
     /* The results. The strings point into the ACLs. */
-    struct bytes principal; /* of the ACL that locks someone out */
+    struct bytes principal; /* the principal of the ACL that causes the lockout */
     struct bytes node;      /* for ACL_LOCKOUT_NODE */
 
     /* Private. */

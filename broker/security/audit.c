@@ -333,7 +333,8 @@ bool audit_admits(const struct request *rq, const struct dispatch_row *row)
             audit_json_fits(rq, row->api));
 }
 
-/* PlanLink changes nothing, but it makes the broker connect to an address of the caller's choice, whatever comes of it. */
+/* PlanLink changes nothing, but is audited even if it fails, because it makes the broker connect to
+ * an address that the caller chooses. */
 static bool had_effect(const struct request *rq, const struct api_info *api)
 {
     const struct plan_link_response *plan = rq->api_key == API_PLAN_LINK ? rq->out : NULL;

@@ -28,7 +28,8 @@ void audit_change_submit(struct request *rq, struct metadata_change *change);
 
 /* ---- for a change that serves several requests ---- */
 
-/* On the request's core. The request must be refused if audit_stored_bytes() has reached the result. 0: it is not audited. */
+/* Returns the value of audit_stored_bytes() at which this request must be refused, or 0 if the
+ * request is not audited. Call it on the request's core. */
 int64_t audit_stored_bytes_max(const struct request *rq);
 int64_t audit_stored_bytes(const struct image *image);
 /* Inside decide(): adds the request's audit record to the change. rq->out must hold the response. Needs FEATURE_LEVEL_2. */

@@ -69,7 +69,9 @@ struct walk {
     bool is_response;
     int depth; /* current nesting of arrays */
     struct audit_position
-        at; /* while `seeks`, where the part begins; after `is_full`, where the next one does */
+        /* while `seeks` is set, the start of this part; once `is_full` is set, the start of the
+         * next part */
+        at;
     bool seeks, is_full;
 };
 

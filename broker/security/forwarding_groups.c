@@ -1,7 +1,8 @@
-/* broker/security/forwarding_groups.c: applies the rights of Unsubscribe and CancelMessageMoveTask to a group.
+/* broker/security/forwarding_groups.c: applies the rights of Unsubscribe and CancelMessageMoveTask
+ * to a group.
  *
- * A subscription that the image lacks may be one that this node has not seen yet. Its group is only for users who can change ACLs.
- */
+ * If the image lacks a group's subscription, this node may only be lagging. Such a group is
+ * therefore open only to users who can change ACLs. */
 #include "broker/security/forwarding_groups.h"
 
 #include "broker/image/sqs_catalog.h"

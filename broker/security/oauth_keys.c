@@ -20,7 +20,7 @@ enum {
 struct source {
     struct buf text; /* the last valid key set */
     uint64_t read_us, pause_us;
-    int64_t doublings; /* of the pause after the next failed read */
+    int64_t doublings; /* how often the pause after the next failed read is doubled */
     bool failing;
 };
 

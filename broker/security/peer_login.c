@@ -25,7 +25,7 @@ struct route {
     enum security_protocol protocol;
     struct sasl_credentials credentials;
     struct bytes problem;   /* why there are no credentials, or null */
-    struct bytes principal; /* this node's own; null if unknown, as with OAuth and Kerberos */
+    struct bytes principal; /* this node's principal; null if unknown, as with OAuth and Kerberos */
     bool is_super_user;     /* this node's principal on that listener was a super user at startup */
 };
 

@@ -29,7 +29,8 @@ bool peer_login_admit(struct core *c, const struct caller *caller);
 bool peer_login_ignores_default(const struct core *c, const struct caller *caller);
 /* True if this node has a new disk, and the cluster may have users and ACLs that it has not received. See EMPTY above. Any core. */
 bool peer_login_awaits_metadata(const struct core *c);
-/* True if the caller's right to act as a node depends on such ACLs. */
+/* True if the caller's right to act as a node depends on ACLs that this node has not received
+ * yet. */
 bool peer_login_lacks_acls(const struct core *c, const struct caller *caller);
 /* True if this node is known to log in to the others as a super user. */
 bool peer_login_is_super_user(const struct core *c);

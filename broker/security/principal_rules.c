@@ -224,7 +224,7 @@ static enum err replace_all(const struct match *m, struct buf *out)
         copied = bounds[1];
         from = MAX(bounds[1], MAX(bounds[0], from) + 1);
         while (from < m->subject.len && (m->subject.at[from] & 0xc0) == 0x80) {
-            from++; /* to the start of a UTF-8 character */
+            from++; /* advance to the start of a UTF-8 character */
         }
     }
     return e == OK || e == ERR_NOT_FOUND ? buf_add(out, after(m->subject, copied)) : e;

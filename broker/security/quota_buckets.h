@@ -19,7 +19,7 @@ struct quota_buckets;
 /* Separate tables, so that the entries of one purpose cannot push out those of another. */
 enum bucket_table {
     BUCKETS_OF_QUOTAS,
-    BUCKETS_OF_FAILED_LOGINS, /* login_throttle.h */
+    BUCKETS_OF_FAILED_LOGINS, /* used by login_throttle.h */
     BUCKETS_OF_KNOWN_LOGINS,
     BUCKET_TABLE_COUNT,
 };

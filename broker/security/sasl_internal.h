@@ -75,7 +75,7 @@ struct sasl_session {
     bool closed; /* the connection has ended */
 
     /* State for login_throttle.h. */
-    bool is_counted; /* the login has passed the throttle, so its outcome is reported to it */
+    bool is_counted; /* the login has passed the throttle, which must be told the outcome */
     struct bytes claimed_user; /* points into the token or the arena */
     struct timer throttle_timer;
     uint64_t throttled_until_us; /* when the throttled login is aborted; 0 if it is not throttled */

@@ -124,7 +124,8 @@ static void scram_begin_token(struct sasl_session *s, const struct delegation_to
     sasl_session_offload(s, derive_token_keys, scram_challenge);
 }
 
-/* False for a listener that is only for clients, for HTTP logins, and above the connection limit. */
+/* Could the client be another node? False on a listener that is only for clients, for HTTP logins,
+ * and above the connection limit. */
 static bool may_be_node(const struct sasl_session *s)
 {
     return s->rq->login != NULL && !s->rq->login->never_waits &&

@@ -27,6 +27,7 @@ enum err sasl_jaas(const struct sasl_scope *scope, struct arena *a, const struct
 
 /* Returns the mechanism with which this node logs in to other nodes, or SASL_MECHANISM_COUNT if the setting names no mechanism. */
 enum sasl_mechanism sasl_node_mechanism(const struct config *config, bool to_controller);
-/* Reads this node's credentials for that listener of other nodes. Blocks. It does not need sasl_start(). */
+/* Reads the credentials with which this node logs in to the named listener of other nodes. Blocks.
+ * May be called before sasl_start(). */
 enum err sasl_node_credentials(const struct node *n, struct bytes listener, bool to_controller,
                                struct arena *a, struct sasl_credentials *out);
