@@ -231,7 +231,18 @@ struct cli_table *cli_table_begin(struct cli *c, const struct cli_column *column
 void cli_cell(struct cli_table *t, struct bytes text);
 void cli_cell_number(struct cli_table *t, int64_t number);
 void cli_cell_none(struct cli_table *t); /* "-", null */
-int cli_table_end(struct cli_table *t);  /* CLI_OK, or CLI_REFUSED when standard output is gone */
+
+/* A cell for a number that is negative when it is unknown. */
+static inline void cli_cell_known(struct cli_table *t, int64_t n)
+{
+    if (n >= 0) {
+        cli_cell_number(t, n);
+    } else {
+        cli_cell_none(t);
+    }
+}
+
+int cli_table_end(struct cli_table *t); /* CLI_OK, or CLI_REFUSED when standard output is gone */
 /* Without its rows. CLI_OK. */
 int cli_table_drop(struct cli_table *t);
 /* The end of a command of which `failed` things failed, the last with `exit`: prints the rows of the others. */
