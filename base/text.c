@@ -89,3 +89,39 @@ const char *text_wide_encoding(struct bytes text)
     }
     return NULL;
 }
+
+bool text_contains(struct bytes text, const char *part)
+{
+    return text.len > 0 && memmem(text.at, text.len, part, strlen(part)) != NULL;
+}
+
+bool text_starts_ignoring_case(struct bytes text, struct bytes prefix)
+{
+    return bytes_equal_ignoring_case(bytes_slice(text, 0, prefix.len), prefix);
+}
+
+bool text_consists_of(struct bytes text, const char *characters)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.at[i] == 0 || strchr(characters, text.at[i]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool text_is_one_of(struct bytes text, const char *const *names)
+{
+    while (*names != NULL && !bytes_equal(text, bytes_of(*names))) {
+        names++;
+    }
+    return *names != NULL;
+}
+
+struct bytes text_without_final_slashes(struct bytes path)
+{
+    while (path.len > 0 && path.at[path.len - 1] == '/') {
+        path.len--;
+    }
+    return path;
+}

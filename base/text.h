@@ -1,4 +1,4 @@
-/* base/text.h: validates UTF-8 and detects the encoding of text files.
+/* base/text.h: searches text, validates UTF-8 and detects the encoding of text files.
  *
  * Weir uses UTF-8 everywhere. Files from editors and spreadsheets may begin with a byte-order mark, or be UTF-16. Code that
  * reads such files skips the mark, and rejects UTF-16 with an error that names the encoding.
@@ -21,3 +21,12 @@ struct bytes text_without_mark(struct bytes text);
  * byte next to each of the first TEXT_WIDE_LETTERS characters, so that a few zero bytes in binary data do not match. */
 enum { TEXT_WIDE_LETTERS = 4 };
 const char *text_wide_encoding(struct bytes text);
+
+bool text_contains(struct bytes text, const char *part);
+/* Ignores the case of ASCII letters. */
+bool text_starts_ignoring_case(struct bytes text, struct bytes prefix);
+/* Returns true if every byte of the text is in `characters`, or if the text is empty. */
+bool text_consists_of(struct bytes text, const char *characters);
+/* Returns true if the text equals an entry of the NULL-terminated list. */
+bool text_is_one_of(struct bytes text, const char *const *names);
+struct bytes text_without_final_slashes(struct bytes path);

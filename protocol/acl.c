@@ -3,6 +3,7 @@
  * The broker and the command line share these, so that both come to the same result.
  */
 #include "protocol/acl.h"
+#include "base/text.h"
 
 #include <arpa/inet.h>
 
@@ -147,17 +148,13 @@ bool acl_network_contains(const struct acl_network *range, const struct acl_netw
 
 /* ---- principals ---- */
 
-static bool contains(struct bytes text, const char *part)
-{
-    return text.len > 0 && memmem(text.at, text.len, part, strlen(part)) != NULL;
-}
-
 /* Weir and Java print a subject as "CN=a,O=b". The openssl command prints "/O=b/CN=a" or "O = b, CN = a". */
 static bool is_foreign_subject(struct bytes name)
 {
     return bytes_find(name, '=') >= 0 &&
-           (name.at[0] == '/' || contains(name, " = ") || bytes_starts_with(name, BYTES("cn=")) ||
-            (contains(name, ", ") && !contains(name, "\\, ")));
+           (name.at[0] == '/' || text_contains(name, " = ") ||
+            bytes_starts_with(name, BYTES("cn=")) ||
+            (text_contains(name, ", ") && !text_contains(name, "\\, ")));
 }
 
 const char *acl_principal_flaw(struct bytes principal)
@@ -170,10 +167,10 @@ const char *acl_principal_flaw(struct bytes principal)
     if (name.len == 0 || bytes_trim(name).len != name.len) {
         return "the name is empty, or begins or ends with a space";
     }
-    if (contains(name, "User:")) {
+    if (text_contains(name, "User:")) {
         return "'User:' appears twice, so it is read as one name";
     }
-    if (name.len > 1 && bytes_find(name, '*') >= 0 && !contains(name, "=*.")) {
+    if (name.len > 1 && bytes_find(name, '*') >= 0 && !text_contains(name, "=*.")) {
         return "a principal is not a pattern; only User:* matches several users";
     }
     return is_foreign_subject(name)

@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "base/json/json_number.h"
 #include "base/json/json_text.h"
+#include "base/sort.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -275,7 +276,7 @@ static int by_name(const void *a, const void *b)
     const struct json_member *y = *(const struct json_member *const *)b;
     int order = json_tree_compare_names(x->name, y->name);
 
-    return order != 0 ? order : (x > y) - (x < y);
+    return order != 0 ? order : COMPARE(x, y);
 }
 
 static void sort_members(const struct json_member **sorted, const struct json_member *members,

@@ -5,18 +5,9 @@
  */
 #include "broker/http/http_origin.h"
 
+#include "base/text.h"
 #include "broker/config/config_value.h"
 #include "broker/core/node.h"
-
-static bool consists_of(struct bytes text, const char *characters)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.at[i] == 0 || strchr(characters, text.at[i]) == NULL) {
-            return false;
-        }
-    }
-    return true;
-}
 
 struct bytes http_host_name(const struct http_message *m)
 {
@@ -33,7 +24,7 @@ struct bytes http_host_name(const struct http_message *m)
     }
     size_t len = end < 0 ? host.len : (size_t)end;
     struct bytes port = bytes_slice(host, len + bracket, host.len);
-    return len > bracket && consists_of(port, ":0123456789")
+    return len > bracket && text_consists_of(port, ":0123456789")
                ? bytes_slice(host, bracket, len - bracket)
                : BYTES_NULL;
 }
@@ -41,7 +32,7 @@ struct bytes http_host_name(const struct http_message *m)
 /* Browsers treat a name of digits and dots as an address, and never resolve it through DNS. */
 static bool is_ipv4(struct bytes name)
 {
-    return name.len > 0 && consists_of(name, ".0123456789");
+    return name.len > 0 && text_consists_of(name, ".0123456789");
 }
 
 bool http_host_is_loopback(struct bytes name)
@@ -56,7 +47,7 @@ bool http_host_is_loopback(struct bytes name)
 bool http_host_is_address(struct bytes name)
 {
     return http_host_is_loopback(name) || is_ipv4(name) ||
-           (bytes_find(name, ':') >= 0 && consists_of(name, ":.0123456789abcdefABCDEF"));
+           (bytes_find(name, ':') >= 0 && text_consists_of(name, ":.0123456789abcdefABCDEF"));
 }
 
 struct host_search {

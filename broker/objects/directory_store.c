@@ -10,6 +10,7 @@
 #include "base/durable_file.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "broker/core/core.h"
 
 #include <stdio.h>
@@ -400,17 +401,9 @@ static enum err make_root(struct env *env, const char *root)
     return OK;
 }
 
-static struct bytes root_of(struct bytes path)
-{
-    while (path.len > 0 && path.at[path.len - 1] == '/') {
-        path.len--;
-    }
-    return path;
-}
-
 enum err directory_store_check_path(struct bytes path)
 {
-    path = root_of(path);
+    path = text_without_final_slashes(path);
     if (path.len == 0 || path.len > ROOT_BYTES_MAX) {
         return fail(
             ERR_USAGE,
@@ -426,7 +419,7 @@ enum err directory_store_open(struct core *c, struct bytes path, struct object_d
         .start = start, .release = release, .free = directory_free};
 
     TRY(directory_store_check_path(path));
-    path = root_of(path);
+    path = text_without_final_slashes(path);
     struct directory *d = mem_zalloc(1, sizeof(*d));
     enum err e = d == NULL ? fail(ERR_NOMEM, "out of memory for the object store")
                            : env_lane_new(c->env, "objects", LANE_WIDTH, &d->lane);

@@ -5,6 +5,7 @@
  */
 #include "broker/objects/s3_settings.h"
 
+#include "base/text.h"
 #include "broker/config/config.h"
 #include "broker/objects/object_store.h"
 
@@ -63,31 +64,13 @@ static struct bytes lookup(const struct reading *r, enum config_key key, const c
                   terminated(r, aws_profile_value(&r->profile, profile_key)));
 }
 
-static bool consists_of(struct bytes text, const char *characters)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.at[i] == 0 || strchr(characters, text.at[i]) == NULL) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static struct bytes without_final_slashes(struct bytes text)
-{
-    while (text.len > 0 && text.at[text.len - 1] == '/') {
-        text.len--;
-    }
-    return text;
-}
-
 /* Splits the text at its first '/', which goes to `rest`. */
 static struct bytes first_part(struct bytes text, struct bytes *rest)
 {
     ptrdiff_t slash = bytes_find(text, '/');
     struct bytes first = slash < 0 ? text : bytes_slice(text, 0, (size_t)slash);
 
-    *rest = without_final_slashes(bytes_slice(text, first.len, text.len));
+    *rest = text_without_final_slashes(bytes_slice(text, first.len, text.len));
     return first;
 }
 
@@ -97,12 +80,12 @@ static bool parse_url(struct bytes text, struct url *out)
     out->host = first_part(
         bytes_slice(text, strlen(out->is_https ? "https://" : "http://"), text.len), &out->path);
     return (out->is_https || bytes_starts_with(text, BYTES("http://"))) && out->host.len > 0 &&
-           consists_of(out->host, LOWER UPPER DIGITS ".-_:[]");
+           text_consists_of(out->host, LOWER UPPER DIGITS ".-_:[]");
 }
 
 static enum err read_endpoint(struct bytes text, const char *name, struct url *out)
 {
-    return parse_url(text, out) && consists_of(out->path, LOWER UPPER DIGITS "/.-_~")
+    return parse_url(text, out) && text_consists_of(out->path, LOWER UPPER DIGITS "/.-_~")
                ? OK
                : fail(ERR_USAGE,
                       "%s must be a URL that begins with https:// or http://, without a user or a "
@@ -116,7 +99,7 @@ static enum err tidy_endpoint(const struct reading *r, struct bytes *text, const
     struct url url;
 
     TRY(read_endpoint(*text, name, &url));
-    *text = terminated(r, without_final_slashes(*text));
+    *text = terminated(r, text_without_final_slashes(*text));
     return OK;
 }
 
@@ -138,7 +121,7 @@ static enum err read_bucket(const struct reading *r)
     s->bucket = first_part(bytes_slice(url, strlen("s3://"), url.len), &prefix);
     prefix = bytes_slice(prefix, 1, prefix.len);
     if (s->bucket.len == 0 || s->bucket.len > BUCKET_BYTES_MAX || s->bucket.at[0] == '.' ||
-        !consists_of(s->bucket, LOWER UPPER DIGITS ".-_")) {
+        !text_consists_of(s->bucket, LOWER UPPER DIGITS ".-_")) {
         return fail(ERR_USAGE,
                     "weir.remote.url has an invalid bucket name: write s3://BUCKET/PREFIX, and put "
                     "the server in weir.remote.s3.endpoint");
@@ -153,7 +136,7 @@ static enum err read_bucket(const struct reading *r)
     s->region = either(
         lookup(r, CONFIG_WEIR_REMOTE_S3_REGION, "AWS_REGION", "AWS_DEFAULT_REGION", "region"),
         BYTES("us-east-1"));
-    return consists_of(s->region, LOWER UPPER DIGITS "-_")
+    return text_consists_of(s->region, LOWER UPPER DIGITS "-_")
                ? OK
                : fail(ERR_USAGE, "weir.remote.s3.region or AWS_REGION is not the name of a region");
 }
@@ -169,7 +152,8 @@ static enum err read_origin(const struct reading *r)
     s->origin_is_default = endpoint.len == 0;
     TRY(read_endpoint(either(endpoint, default_endpoint(r, "s3")),
                       "weir.remote.s3.endpoint or AWS_ENDPOINT_URL", &url));
-    bool is_label = s->bucket.len <= LABEL_BYTES_MAX && consists_of(s->bucket, LOWER DIGITS "-");
+    bool is_label =
+        s->bucket.len <= LABEL_BYTES_MAX && text_consists_of(s->bucket, LOWER DIGITS "-");
     bool in_path = bytes_equal(style, BYTES("auto")) ? !s->origin_is_default || !is_label
                                                      : bytes_equal(style, BYTES("true"));
     s->host = in_path
@@ -248,7 +232,7 @@ static bool is_local(struct bytes host)
             return true;
         }
     }
-    return bytes_starts_with(host, BYTES("127.")) && consists_of(host, DIGITS ".");
+    return bytes_starts_with(host, BYTES("127.")) && text_consists_of(host, DIGITS ".");
 }
 
 static enum err read_container(const struct reading *r)

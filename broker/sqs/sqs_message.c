@@ -129,11 +129,6 @@ static bool has_misplaced_dot(struct bytes name)
     return false;
 }
 
-static bool begins_ignoring_case(struct bytes text, struct bytes prefix)
-{
-    return bytes_equal_ignoring_case(bytes_slice(text, 0, prefix.len), prefix);
-}
-
 static bool has_base_type(struct bytes type, struct bytes base)
 {
     return bytes_starts_with(type, base) && (type.len == base.len || type.at[base.len] == '.');
@@ -195,8 +190,8 @@ static struct sqs_failure check_name(struct arena *a, struct bytes name)
         why = "It can have at most 256 characters.";
     } else if (has_misplaced_dot(name)) {
         why = "It cannot begin or end with a period, or have two periods in a row.";
-    } else if (begins_ignoring_case(name, BYTES("AWS.")) ||
-               begins_ignoring_case(name, BYTES("Amazon."))) {
+    } else if (text_starts_ignoring_case(name, BYTES("AWS.")) ||
+               text_starts_ignoring_case(name, BYTES("Amazon."))) {
         why = "The prefixes 'AWS.' and 'Amazon.' are reserved.";
     }
     return why == NULL

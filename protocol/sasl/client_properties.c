@@ -3,6 +3,7 @@
  * Credentials come from sasl.jaas.config, or from librdkafka's settings such as sasl.username, which win.
  */
 #include "protocol/sasl/client_properties.h"
+#include "base/text.h"
 
 static const struct {
     const char *name;
@@ -99,18 +100,13 @@ bool client_setting_is_known(struct bytes name)
            is_among(name, ignored, COUNT_OF(ignored)) || client_setting_is_for_registry(name);
 }
 
-static bool contains(struct bytes text, const char *word)
-{
-    return text.len > 0 && memmem(text.at, text.len, word, strlen(word)) != NULL;
-}
-
 bool client_setting_is_secret(struct bytes name)
 {
     static const char *const names[] = {"sasl.jaas.config", "ssl.keystore.key",
                                         "sasl.oauthbearer.token", "basic.auth.user.info",
                                         "bearer.auth.token"};
 
-    return contains(name, "password") || contains(name, "secret") ||
+    return text_contains(name, "password") || text_contains(name, "secret") ||
            is_among(client_setting_name(name), names, COUNT_OF(names));
 }
 
@@ -139,8 +135,8 @@ bool client_setting_may_be_shown(struct bytes name, struct bytes value)
     name = client_setting_name(name);
     if (bytes_equal(name, BYTES("sasl.oauthbearer.token.endpoint.url")) ||
         bytes_equal(name, BYTES("schema.registry.url"))) {
-        return !contains(value, "@") &&
-               !contains(value, "?"); /* credentials, or a query with a key */
+        return !text_contains(value, "@") &&
+               !text_contains(value, "?"); /* credentials, or a query with a key */
     }
     if (client_setting_is_for_registry(name)) {
         return client_setting_is_path(name);
@@ -149,7 +145,7 @@ bool client_setting_may_be_shown(struct bytes name, struct bytes value)
         return is_among(name, sasl_names, COUNT_OF(sasl_names));
     }
     return client_setting_is_known(name) && !client_setting_is_secret(name) &&
-           !contains(value, "PRIVATE KEY");
+           !text_contains(value, "PRIVATE KEY");
 }
 
 enum err client_setting_check(struct bytes name, struct bytes value)
@@ -165,7 +161,8 @@ enum err client_setting_check(struct bytes name, struct bytes value)
     if (client_setting_is_for_registry(name)) {
         return OK;
     }
-    if (contains(value, "${file:") || contains(value, "${env:") || contains(value, "${dir")) {
+    if (text_contains(value, "${file:") || text_contains(value, "${env:") ||
+        text_contains(value, "${dir")) {
         return fail(ERR_USAGE,
                     "%.*s uses a config provider, which is not supported; write the value itself",
                     BYTES_ARG(name));

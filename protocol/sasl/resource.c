@@ -6,6 +6,7 @@
 
 #include "base/crypto.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 
@@ -30,19 +31,15 @@ enum err sasl_file_read(struct env *env, struct bytes path, struct buf *out)
     return e == ERR_LIMIT ? fail(e, "%s is larger than %zu bytes", name, out->max) : e;
 }
 
-static bool has_scheme(struct bytes url, struct bytes scheme)
-{
-    return bytes_equal_ignoring_case(bytes_slice(url, 0, scheme.len), scheme);
-}
-
 bool sasl_url_is_file(struct bytes url)
 {
-    return has_scheme(url, BYTES("file:"));
+    return text_starts_ignoring_case(url, BYTES("file:"));
 }
 
 bool sasl_url_is_http(struct bytes url)
 {
-    return has_scheme(url, BYTES("http://")) || has_scheme(url, BYTES("https://"));
+    return text_starts_ignoring_case(url, BYTES("http://")) ||
+           text_starts_ignoring_case(url, BYTES("https://"));
 }
 
 enum err sasl_http_send(struct http_call call, struct http_client_response *response)

@@ -252,9 +252,12 @@ TEST(topologies_are_equal_in_any_order_of_subtopologies)
     }
     CHECK_EQ(streams_topology_find(t, BYTES("1")), 1);
     CHECK_EQ(streams_topology_find(t, BYTES("2")), -1);
-    CHECK(streams_topology_reads(t, BYTES("a")) && streams_topology_reads(t, BYTES("r")));
-    CHECK(streams_topology_uses(t, BYTES("c")) && !streams_topology_reads(t, BYTES("c")));
-    CHECK(!streams_topology_uses(t, BYTES("x")) && !streams_topology_reads(t, BYTES("x")));
+    for (const char *name = "arc"; *name != '\0'; name++) {
+        int32_t at = streams_topology_topic(t, bytes_slice(bytes_of(name), 0, 1));
+
+        CHECK(at >= 0 && (t->topic_roles[at] == STREAMS_TOPIC_CHANGELOG) == (*name == 'c'));
+    }
+    CHECK_EQ(streams_topology_topic(t, BYTES("x")), -1);
     streams_topology_free(t);
 }
 

@@ -92,15 +92,6 @@ struct bytes group_hosts_text(struct arena *arena, const struct group_view_group
     return text;
 }
 
-void group_cell(struct cli_table *t, int64_t n)
-{
-    if (n >= 0) {
-        cli_cell_number(t, n);
-    } else {
-        cli_cell_none(t);
-    }
-}
-
 void group_cell_text(struct cli_table *t, struct bytes text)
 {
     cli_cell(t, text.len == 0 ? BYTES_NULL : text);
@@ -133,7 +124,7 @@ void group_members_add(struct cli *c, struct cli_table *t, const struct group_vi
         group_cell_text(t, m->instance);
         group_cell_text(t, m->client_id);
         group_cell_text(t, m->host);
-        group_cell(t, m->epoch);
+        cli_cell_known(t, m->epoch);
         cli_cell(t, group_places_text(c->arena, &m->assigned));
         cli_cell(t, m->has_target ? group_places_text(c->arena, &m->target) : BYTES_NULL);
     }

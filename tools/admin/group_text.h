@@ -7,8 +7,6 @@
 struct bytes group_places_text(struct arena *arena, const struct group_places *p);
 /* "2 members on /10.0.0.1, 1 on /10.0.0.2" */
 struct bytes group_hosts_text(struct arena *arena, const struct group_view_group *g);
-/* A number, or "-" when it is negative. */
-void group_cell(struct cli_table *t, int64_t n);
 /* Text, or "-" when it is empty. */
 void group_cell_text(struct cli_table *t, struct bytes text);
 

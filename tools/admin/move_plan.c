@@ -5,6 +5,7 @@
  * OWNER    No state; all memory is from the caller's arena.
  */
 #include "tools/admin/move_plan.h"
+#include "tools/admin/nodes.h"
 
 static struct plan_node *node_of(const struct plan_world *w, int32_t id)
 {
@@ -14,16 +15,6 @@ static struct plan_node *node_of(const struct plan_world *w, int32_t id)
         }
     }
     return NULL;
-}
-
-static bool has(const struct int32_array *replicas, int32_t node)
-{
-    for (int32_t i = 0; i < replicas->len; i++) {
-        if (replicas->at[i] == node) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool may_get(const struct plan_world *w, const struct plan_node *n)
@@ -55,7 +46,7 @@ static struct plan_node *place_for(const struct plan_world *w, const struct int3
 
     for (int32_t i = 0; i < w->node_count; i++) {
         struct plan_node *n = &w->nodes[i];
-        if (!may_get(w, n) || has(replicas, n->id)) {
+        if (!may_get(w, n) || numbers_have(replicas, n->id)) {
             continue;
         }
         bool own = !has_rack(w, replicas, at, n->rack);
@@ -134,7 +125,7 @@ static bool is_on_all_that_stay(const struct plan_world *w, const struct move *m
     int32_t staying = 0;
 
     for (int32_t i = 0; i < w->node_count; i++) {
-        if (!w->nodes[i].leaves && !has(&m->to, w->nodes[i].id)) {
+        if (!w->nodes[i].leaves && !numbers_have(&m->to, w->nodes[i].id)) {
             return false;
         }
         staying += !w->nodes[i].leaves;

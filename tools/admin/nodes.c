@@ -126,16 +126,6 @@ static int by_topic(const void *a, const void *b)
 
 /* ---- replicas and disks per node ---- */
 
-static bool has(const struct int32_array *numbers, int32_t number)
-{
-    for (int32_t i = 0; i < numbers->len; i++) {
-        if (numbers->at[i] == number) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void count_partition(struct cluster_nodes *n, const struct metadata_response_partition *p)
 {
     for (int32_t i = 0; i < p->replica_nodes.len; i++) {
@@ -143,7 +133,7 @@ static void count_partition(struct cluster_nodes *n, const struct metadata_respo
         if (node != NULL) {
             node->replicas++;
             node->leads += node->id == p->leader_id;
-            node->behind += !has(&p->isr_nodes, node->id);
+            node->behind += !numbers_have(&p->isr_nodes, node->id);
         }
     }
 }

@@ -110,11 +110,11 @@ static void add_report(struct cli *c, struct cli_table *t,
         uuid_text(report->instance_id, id);
     }
     group_cell_text(t, arena_copy(c->arena, bytes_of(id)));
-    group_cell(t, report == NULL ? -1 : report->latency_avg_us);
-    group_cell(t, report == NULL ? -1 : report->latency_max_us);
-    group_cell(t, report == NULL ? -1 : report->errors);
-    group_cell(t, report == NULL ? -1 : report->retries);
-    group_cell(t, report == NULL ? -1 : report->age_ms);
+    cli_cell_known(t, report == NULL ? -1 : report->latency_avg_us);
+    cli_cell_known(t, report == NULL ? -1 : report->latency_max_us);
+    cli_cell_known(t, report == NULL ? -1 : report->errors);
+    cli_cell_known(t, report == NULL ? -1 : report->retries);
+    cli_cell_known(t, report == NULL ? -1 : report->age_ms);
     group_cell_text(t, report == NULL ? BYTES_NULL : report->problem);
     group_cell_text(t, report == NULL ? BYTES_NULL : report->advice);
 }

@@ -54,10 +54,10 @@ static void add_disk(struct cli_table *t, int32_t node, bool with_sizes,
     cli_cell(t, dir->log_dir);
     cli_cell(t, dir->error_code == KAFKA_NONE ? BYTES_NULL
                                               : bytes_of(kafka_error_info(dir->error_code)->name));
-    group_cell(t, with_sizes ? partitions : -1);
-    group_cell(t, with_sizes ? bytes : -1);
-    group_cell(t, dir->total_bytes);
-    group_cell(t, dir->usable_bytes);
+    cli_cell_known(t, with_sizes ? partitions : -1);
+    cli_cell_known(t, with_sizes ? bytes : -1);
+    cli_cell_known(t, dir->total_bytes);
+    cli_cell_known(t, dir->usable_bytes);
 }
 
 int api_disks(struct api_request *r)
@@ -137,8 +137,8 @@ static void add_reassignment(struct cli *c, struct cli_table *t, struct bytes to
     cli_cell(t, numbers_text(c->arena, &p->replicas));
     cli_cell(t, numbers_text(c->arena, &p->adding_replicas));
     cli_cell(t, numbers_text(c->arena, &p->removing_replicas));
-    group_cell(t, one == NULL || one->all == 0 ? -1 : move_percent(one->copied, one->all));
-    group_cell(t, one == NULL ? -1 : move_left_ms(all, one->before, one->copied, one->all));
+    cli_cell_known(t, one == NULL || one->all == 0 ? -1 : move_percent(one->copied, one->all));
+    cli_cell_known(t, one == NULL ? -1 : move_left_ms(all, one->before, one->copied, one->all));
 }
 
 int api_reassignments(struct api_request *r)

@@ -146,7 +146,7 @@ static int32_t add_health(struct cli_table *t, const struct metadata_response_to
                                        : BYTES("ok"));
     cli_cell_number(t, offline);
     cli_cell_number(t, under_replicated);
-    group_cell(t, offline > 0 ? -1 : records);
+    cli_cell_known(t, offline > 0 ? -1 : records);
     return offline;
 }
 
@@ -208,7 +208,7 @@ int api_topic_summaries(struct api_request *r)
         cli_cell_number(t, topic->partitions.len);
         cli_cell_number(t, cluster_replicas(topic));
         int32_t offline = add_health(t, topic, starts + first, ends + first);
-        group_cell(t, offline > 0 ? -1 : cluster_sizes_of(&sizes, topic->name));
+        cli_cell_known(t, offline > 0 ? -1 : cluster_sizes_of(&sizes, topic->name));
         add_settings(t, topic->name, i < settings.len ? &settings.at[i] : NULL);
     }
     CLI_TRY(cli_table_end(t));

@@ -137,8 +137,8 @@ int api_write_records(struct api_request *r)
         if (written[i].count > 0) {
             cli_cell(t, topic.name);
             cli_cell_number(t, i);
-            group_cell(t, written[i].first);
-            group_cell(t, written[i].last);
+            cli_cell_known(t, written[i].first);
+            cli_cell_known(t, written[i].last);
             cli_cell_number(t, written[i].count);
             done++;
         }

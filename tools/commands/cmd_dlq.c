@@ -120,8 +120,8 @@ static int add_row(void *context, const struct consumed *record, const struct de
     cli_cell(s->table, cell_of(s, letter->topic));
     cli_cell_number(s->table, letter->partition);
     cli_cell_number(s->table, letter->offset);
-    group_cell(s->table, record->timestamp_ms);
-    group_cell(s->table, letter->delivery_count);
+    cli_cell_known(s->table, record->timestamp_ms);
+    cli_cell_known(s->table, letter->delivery_count);
     cli_cell(s->table, cell_of(s, record_json_shown_key(&json)));
     cli_cell(s->table, cell_of(s, record_json_shown_value(&json)));
     cli_cell(s->table, cell_of(s, letter->message));

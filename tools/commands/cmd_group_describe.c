@@ -40,10 +40,10 @@ static void offsets_add(struct cli_table *t, const struct group_view_group *g, b
         }
         cli_cell(t, o->topic);
         cli_cell_number(t, o->partition);
-        group_cell(t, o->committed);
-        group_cell(t, o->end);
-        group_cell(t, o->lag);
-        group_cell(t, o->lag_time_ms);
+        cli_cell_known(t, o->committed);
+        cli_cell_known(t, o->end);
+        cli_cell_known(t, o->lag);
+        cli_cell_known(t, o->lag_time_ms);
         group_cell_text(t, o->metadata);
         group_cell_text(t, o->member == NULL ? BYTES_NULL : o->member->id);
     }

@@ -38,12 +38,12 @@ static int print_events(struct cli *c, const struct group_history *h, int64_t sh
         const struct group_event *e = &h->events[i];
         cli_cell_number(t, e->timestamp_ms);
         cli_cell(t, bytes_of(group_event_name(e->kind)));
-        group_cell(t, e->epoch);
+        cli_cell_known(t, e->epoch);
         cli_cell_number(t, e->member_count);
         group_cell_text(t, e->member.id);
         group_cell_text(t, e->member.client_id);
         group_cell_text(t, e->member.host);
-        group_cell(t, e->pause_ms);
+        cli_cell_known(t, e->pause_ms);
         group_cell_text(t, e->reason);
     }
     return cli_table_end(t);

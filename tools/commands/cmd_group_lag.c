@@ -110,10 +110,10 @@ static void print_row(struct lag *l, struct cli_table *t, const struct group_off
 
     cli_cell(t, o->topic);
     cli_cell_number(t, o->partition);
-    group_cell(t, o->committed);
-    group_cell(t, o->end);
-    group_cell(t, o->lag);
-    group_cell(t, o->lag_time_ms);
+    cli_cell_known(t, o->committed);
+    cli_cell_known(t, o->end);
+    cli_cell_known(t, o->lag);
+    cli_cell_known(t, o->lag_time_ms);
     cli_cell(t, p->compared ? arena_format(l->cli->arena, "%.1f", rate) : BYTES_NULL);
     cli_cell(t, trend == NULL ? BYTES_NULL : bytes_of(trend));
     group_cell_text(t, o->member == NULL ? BYTES_NULL : o->member->id);

@@ -103,10 +103,10 @@ int command_group_list(struct cli *c)
         cli_cell(t, g->name);
         cli_cell(t, bytes_of(group_type_name(g->type)));
         cli_cell(t, g->state.len == 0 ? BYTES_NULL : g->state);
-        group_cell(t, g->member_count);
-        group_cell(t, g->error == KAFKA_NONE ? group_topic_count(g) : -1);
-        group_cell(t, lag);
-        group_cell(t, lag_time_ms);
+        cli_cell_known(t, g->member_count);
+        cli_cell_known(t, g->error == KAFKA_NONE ? group_topic_count(g) : -1);
+        cli_cell_known(t, lag);
+        cli_cell_known(t, lag_time_ms);
         struct bytes status = bytes_of(status_of(g, lag, lag_time_ms));
         bool is_reworded = c->format == CLI_TABLE && bytes_equal(status, BYTES("unread"));
         cli_cell(t, is_reworded ? BYTES("no consumers") : status);

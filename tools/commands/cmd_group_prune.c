@@ -96,7 +96,7 @@ static int print_plan(struct prune *p)
         cli_cell(t, g->name);
         cli_cell(t, bytes_of(group_type_name(g->type)));
         cli_cell_number(t, group_topic_count(g));
-        group_cell(t, p->signs[i]);
+        cli_cell_known(t, p->signs[i]);
         cli_cell(t, has_lost_topics(g) ? BYTES("its topics are gone") : BYTES("no sign of life"));
     }
     return cli_table_end(t);

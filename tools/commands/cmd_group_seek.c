@@ -297,16 +297,16 @@ static int print_plan(struct seek *s)
         const struct group_move *m = &s->plan.moves[i];
         cli_cell(t, m->topic);
         cli_cell_number(t, m->partition);
-        group_cell(t, m->old);
-        group_cell(t, m->to);
+        cli_cell_known(t, m->old);
+        cli_cell_known(t, m->to);
         if (m->old >= 0 && m->to >= 0) {
             cli_cell_number(t, m->to - m->old);
         } else {
             cli_cell_none(t);
         }
         if (s->effects != NULL) {
-            group_cell(t, s->effects[i].again);
-            group_cell(t, s->effects[i].skipped);
+            cli_cell_known(t, s->effects[i].again);
+            cli_cell_known(t, s->effects[i].skipped);
             cli_cell(t, s->effects[i].is_exact ? BYTES("true") : BYTES("false"));
         }
     }

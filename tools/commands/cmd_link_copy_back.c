@@ -231,9 +231,9 @@ static bool copy_topic(struct returning_topic *t, struct cli *source, struct cli
 
     e = e == OK && !cli_has(t->cli, CLI_OPT_DRY_RUN) ? append_missing(t) : e;
     cli_cell(table, t->mirror->name);
-    link_cell_number(table, t->is_counted ? t->present : -1);
+    cli_cell_known(table, t->is_counted ? t->present : -1);
     cli_cell_number(table, t->appended);
-    link_cell_number(table, t->is_counted ? MAX(t->missing - t->appended, (int64_t)0) : -1);
+    cli_cell_known(table, t->is_counted ? MAX(t->missing - t->appended, (int64_t)0) : -1);
     link_cell_text(table, e == OK ? BYTES("") : arena_format(t->cli->arena, "%s", err_reason()));
     arena_deinit(&t->scratch);
     arena_deinit(&t->arena);

@@ -32,9 +32,9 @@ static void add_topic_row(struct cli_table *t, const struct plan_link_response_t
 {
     cli_cell(t, topic->name);
     cli_cell_number(t, topic->partition_count);
-    link_cell_number(t, topic->replication_factor);
-    link_cell_number(t, topic->records);
-    link_cell_number(t, topic->size_bytes);
+    cli_cell_known(t, topic->replication_factor);
+    cli_cell_known(t, topic->records);
+    cli_cell_known(t, topic->size_bytes);
     link_cell_text(t, topic->problem);
 }
 

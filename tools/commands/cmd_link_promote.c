@@ -122,8 +122,8 @@ static int print_topics(struct cli *c, const struct describe_links_response_link
 
         cli_cell(t, m->name);
         cli_cell(t, m->state);
-        link_cell_number(t, lag.records);
-        link_cell_number(t, lag.contact_age_ms);
+        cli_cell_known(t, lag.records);
+        cli_cell_known(t, lag.contact_age_ms);
         link_cell_text(t, link_mirror_message(c->arena, m));
     }
     return cli_table_end(t);
@@ -189,10 +189,12 @@ static int try_promotion(struct cli *c)
     CLI_TRY(print_current(c, &link));
     const struct bytes obstacle = obstacle_of(c, &link);
 
-    return obstacle.at == NULL
-               ? cli_fail(c, CLI_OK, "dry run: nothing was changed")
-               : cli_fail(c, CLI_CHECK, "dry run: a promotion would not complete, because %.*s",
-                          BYTES_ARG(obstacle));
+    if (obstacle.at == NULL) {
+        cli_note(c, "dry run: nothing was changed");
+        return CLI_OK;
+    }
+    return cli_fail(c, CLI_CHECK, "dry run: a promotion would not complete, because %.*s",
+                    BYTES_ARG(obstacle));
 }
 
 static int print_accepted(struct cli *c, const struct cutover *u,
@@ -317,7 +319,8 @@ int command_link_failover(struct cli *c)
     }
     cli_note(c, "schemas that the link has not copied will be missing");
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
-        return cli_fail(c, CLI_OK, "dry run: nothing was changed");
+        cli_note(c, "dry run: nothing was changed");
+        return CLI_OK;
     }
     CLI_TRY(cli_confirm(c,
                         "Stop copying for good, and make the topics writable without the records "

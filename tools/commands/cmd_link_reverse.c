@@ -24,13 +24,13 @@ static bool add_row(const struct reversal *r, struct cli_table *table, struct by
 
     cli_cell(table, name);
     cli_cell(table, bytes_of(actions[t->action]));
-    link_cell_number(table, is_counted ? t->extra[EXTRA_COMMITTED] : -1);
-    link_cell_number(table, is_counted ? t->extra[EXTRA_UNFINISHED] : -1);
+    cli_cell_known(table, is_counted ? t->extra[EXTRA_COMMITTED] : -1);
+    cli_cell_known(table, is_counted ? t->extra[EXTRA_UNFINISHED] : -1);
     link_cell_text(table, t->files[EXTRA_COMMITTED]);
-    link_cell_number(table, is_counted ? t->extra[EXTRA_OLDER] : -1);
-    link_cell_number(table, t->action == REVERSAL_CONTINUE || t->action == REVERSAL_COPY_AGAIN
-                                ? t->kept_offsets
-                                : -1);
+    cli_cell_known(table, is_counted ? t->extra[EXTRA_OLDER] : -1);
+    cli_cell_known(table, t->action == REVERSAL_CONTINUE || t->action == REVERSAL_COPY_AGAIN
+                              ? t->kept_offsets
+                              : -1);
     link_cell_text(table, t->action != REVERSAL_COPY_AGAIN ? BYTES("")
                           : t->emptied_count > 0           ? BYTES("empty")
                           : r->can_truncate                ? BYTES("truncate")

@@ -28,8 +28,8 @@ static void add_link_row(struct cli *c, struct cli_table *t,
     cli_cell_number(t, link->mirrors.len);
     cli_cell_number(t, stopped);
     cli_cell_number(t, writable);
-    link_cell_number(t, lag.records);
-    link_cell_number(t, lag.ms);
+    cli_cell_known(t, lag.records);
+    cli_cell_known(t, lag.ms);
     link_cell_text(t, promotion.at == NULL
                           ? link->message
                           : bytes_trim(arena_format(c->arena, "%.*s %.*s", BYTES_ARG(promotion),
@@ -128,8 +128,8 @@ static int print_topics(struct cli *c, const struct describe_links_response_link
         cli_cell(t, m->name);
         cli_cell(t, m->state);
         cli_cell_number(t, m->partitions.len);
-        link_cell_number(t, lag.records);
-        link_cell_number(t, lag.ms);
+        cli_cell_known(t, lag.records);
+        cli_cell_known(t, lag.ms);
         link_cell_text(t, m->stop_reason);
         link_cell_text(t, link_mirror_message(c->arena, m));
     }
@@ -159,11 +159,11 @@ static int print_partitions(struct cli *c, const struct describe_links_response_
             cli_cell(t, m->name);
             cli_cell_number(t, k);
             cli_cell(t, m->state);
-            link_cell_number(t, p->end_offset);
-            link_cell_number(t, p->source_end_offset);
-            link_cell_number(t, p->lag_records);
-            link_cell_number(t, p->lag_ms);
-            link_cell_number(t, p->copy_end_offset);
+            cli_cell_known(t, p->end_offset);
+            cli_cell_known(t, p->source_end_offset);
+            cli_cell_known(t, p->lag_records);
+            cli_cell_known(t, p->lag_ms);
+            cli_cell_known(t, p->copy_end_offset);
             cli_cell(t, p->lost_to > p->lost_from ? arena_format(c->arena, "%" PRId64 "-%" PRId64,
                                                                  p->lost_from, p->lost_to - 1)
                                                   : BYTES_NULL);

@@ -268,8 +268,8 @@ static int compare_topics(struct cli *c, struct cli *source,
         cli_cell(t, x.mirror->name);
         cli_cell(t, bytes_of(results[x.verdict]));
         cli_cell_number(t, x.compared);
-        link_cell_number(t, x.verdict == UNKNOWN ? -1 : x.one_sided);
-        link_cell_number(t, x.verdict == UNKNOWN ? -1 : x.not_copied);
+        cli_cell_known(t, x.verdict == UNKNOWN ? -1 : x.one_sided);
+        cli_cell_known(t, x.verdict == UNKNOWN ? -1 : x.not_copied);
         link_cell_text(t, x.detail);
     }
     arena_deinit(&arena);

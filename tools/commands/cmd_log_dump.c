@@ -30,15 +30,6 @@ struct dump {
 
 /* ---- batches ---- */
 
-static void cell_or_none(struct cli_table *t, int64_t number)
-{
-    if (number < 0) {
-        cli_cell_none(t);
-    } else {
-        cli_cell_number(t, number);
-    }
-}
-
 static struct bytes flags_of(struct arena *arena, const struct batch_header *h)
 {
     return arena_format(arena, "%s%s%s%s%s", batch_is_transactional(h) ? "txn " : "",
@@ -56,14 +47,14 @@ static void add_batch(struct dump *d, uint64_t position, const struct batch *b, 
 
     cli_cell_number(d->table, (int64_t)position);
     cli_cell_number(d->table, h->base_offset);
-    cell_or_none(d->table, h->record_count == 0 ? -1 : batch_last_offset(h));
+    cli_cell_known(d->table, h->record_count == 0 ? -1 : batch_last_offset(h));
     cli_cell_number(d->table, h->record_count);
     cli_cell(d->table, codec_known(codec) ? bytes_of(codec_name((enum codec)codec)) : BYTES("?"));
-    cell_or_none(d->table, h->producer_id);
-    cell_or_none(d->table, h->producer_epoch);
-    cell_or_none(d->table, h->base_sequence);
+    cli_cell_known(d->table, h->producer_id);
+    cli_cell_known(d->table, h->producer_epoch);
+    cli_cell_known(d->table, h->base_sequence);
     cli_cell_number(d->table, h->leader_epoch);
-    cell_or_none(d->table, h->max_timestamp);
+    cli_cell_known(d->table, h->max_timestamp);
     cli_cell_number(d->table, (int64_t)batch_size(h));
     cli_cell(d->table, flags.len == 0 ? BYTES_NULL : flags);
     cli_cell(d->table, crc_ok ? BYTES("ok") : BYTES("bad"));
@@ -75,7 +66,7 @@ static void add_row(struct dump *d, int64_t offset, int64_t timestamp_ms,
                     const struct record_text *text, struct bytes headers)
 {
     cli_cell_number(d->table, offset);
-    cell_or_none(d->table, timestamp_ms);
+    cli_cell_known(d->table, timestamp_ms);
     cli_cell(d->table, text->type);
     cli_cell(d->table, text->key);
     cli_cell(d->table, text->value);

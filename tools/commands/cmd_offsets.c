@@ -60,8 +60,8 @@ static void cells_of_group(struct cli_table *t, const struct group_view_group *g
     bool known = o != NULL && o->committed >= 0;
 
     cli_cell(t, g->name);
-    group_cell(t, known ? o->committed : -1);
-    group_cell(t, o == NULL ? -1 : o->lag);
+    cli_cell_known(t, known ? o->committed : -1);
+    cli_cell_known(t, o == NULL ? -1 : o->lag);
 }
 
 /* Adds the rows of a topic; *failed counts partitions. */

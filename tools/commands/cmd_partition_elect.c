@@ -84,7 +84,7 @@ static void report(struct election *e, struct bytes topic,
     }
     cli_cell(e->table, topic);
     cli_cell_number(e->table, p->partition_index);
-    group_cell(e->table, p->leader_id);
+    cli_cell_known(e->table, p->leader_id);
     cli_cell_number(e->table, p->replica_nodes.at[0]);
     cli_cell(e->table, dry ? BYTES("planned") : BYTES("elected"));
     e->done++;

@@ -8,15 +8,6 @@
 #include "tools/admin/remote_topics.h"
 #include "tools/cli/cli_pattern.h"
 
-static void cell_known(struct cli_table *t, int64_t number)
-{
-    if (number >= 0) {
-        cli_cell_number(t, number);
-    } else {
-        cli_cell_none(t);
-    }
-}
-
 int command_remote_list(struct cli *c)
 {
     static const struct cli_column columns[] = {
@@ -35,9 +26,9 @@ int command_remote_list(struct cli *c)
 
         if (cli_arguments_match(c, topic->name)) {
             cli_cell(t, topic->name);
-            cell_known(t, topic->partition_count);
+            cli_cell_known(t, topic->partition_count);
             cli_cell(t, topic->state);
-            cell_known(t, topic->updated_ms);
+            cli_cell_known(t, topic->updated_ms);
             cli_cell(t, topic->cluster.len == 0 ? BYTES_NULL : topic->cluster);
             cli_cell(t, topic->folder);
         }

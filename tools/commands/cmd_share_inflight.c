@@ -41,13 +41,13 @@ static void add_depths(struct report *r, const struct group_view_group *g, struc
                        const struct describe_share_group_offsets_response_partition *p)
 {
     add_place(r, g, topic, p->partition_index);
-    group_cell(r->table, p->lag);
-    group_cell(r->table, p->weir_ready);
-    group_cell(r->table, p->weir_locked);
-    group_cell(r->table, p->weir_waiting);
-    group_cell(r->table, p->weir_scheduled);
-    group_cell(r->table, p->weir_dead_letters_pending);
-    group_cell(r->table, p->weir_oldest_ready_ms);
+    cli_cell_known(r->table, p->lag);
+    cli_cell_known(r->table, p->weir_ready);
+    cli_cell_known(r->table, p->weir_locked);
+    cli_cell_known(r->table, p->weir_waiting);
+    cli_cell_known(r->table, p->weir_scheduled);
+    cli_cell_known(r->table, p->weir_dead_letters_pending);
+    cli_cell_known(r->table, p->weir_oldest_ready_ms);
     group_cell_text(r->table, p->weir_stopped);
     if (r->for_people) {
         advise(r, g, p->weir_advice);
@@ -117,7 +117,7 @@ static void add_records(struct report *r, const struct group_view_group *g, stru
                      bytes_of((uint8_t)range->state < COUNT_OF(states) ? states[range->state]
                                                                        : "unknown"));
             cli_cell_number(r->table, range->delivery_count);
-            group_cell(r->table, range->remaining_ms);
+            cli_cell_known(r->table, range->remaining_ms);
             group_cell_text(r->table, range->member_id);
             group_cell_text(r->table, m == NULL ? BYTES_NULL : m->client_id);
             group_cell_text(r->table, m == NULL ? BYTES_NULL : m->host);

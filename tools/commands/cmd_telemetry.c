@@ -135,8 +135,8 @@ int command_telemetry_list(struct cli *c)
             return cli_table_end_partly(t, i, 1, exit);
         }
         cli_cell(t, target.name);
-        group_cell(t, bytes_to_i64(value_of(&settings, INTERVAL), &interval_ms) == OK ? interval_ms
-                                                                                      : -1);
+        cli_cell_known(
+            t, bytes_to_i64(value_of(&settings, INTERVAL), &interval_ms) == OK ? interval_ms : -1);
         group_cell_text(t, value_of(&settings, METRICS));
         group_cell_text(t, value_of(&settings, MATCH));
     }
@@ -159,7 +159,7 @@ static void cell_latency(struct cli *c, struct cli_table *t, int64_t us)
     if (us >= 0 && c->format == CLI_TABLE) {
         cli_cell(t, arena_format(c->arena, "%.1f ms", (double)us / US_PER_MS));
     } else {
-        group_cell(t, us);
+        cli_cell_known(t, us);
     }
 }
 
@@ -211,8 +211,8 @@ int command_telemetry_clients(struct cli *c)
         cli_cell_number(t, reports.at[i].node);
         cell_latency(c, t, one->latency_avg_us);
         cell_latency(c, t, one->latency_max_us);
-        group_cell(t, one->errors);
-        group_cell(t, one->retries);
+        cli_cell_known(t, one->errors);
+        cli_cell_known(t, one->retries);
         cli_cell_number(t, one->age_ms);
         cli_cell(t, one->closed ? BYTES("true") : BYTES("false"));
         group_cell_text(t, one->problem);

@@ -78,11 +78,11 @@ int command_txn_list(struct cli *c)
         }
         cli_cell(t, one->id);
         cli_cell_number(t, one->producer_id);
-        group_cell(t, one->producer_epoch);
+        cli_cell_known(t, one->producer_epoch);
         cli_cell(t, one->state);
-        group_cell(t, one->since_ms);
+        cli_cell_known(t, one->since_ms);
         cli_cell_number(t, one->place_count);
-        group_cell(t, blocked_by(&v, one->places, one->place_count));
+        cli_cell_known(t, blocked_by(&v, one->places, one->place_count));
         shown++;
     }
     return cli_table_end_partly(t, shown, v.unknown, CLI_PARTLY);
@@ -108,19 +108,19 @@ static void add_place(struct cli_table *t, const struct txn_view *v, const struc
 {
     cli_cell(t, p->topic);
     cli_cell_number(t, p->partition);
-    group_cell(t, p->first_offset);
-    group_cell(t, p->written_ms);
-    group_cell(t, blocked_by(v, p, 1));
+    cli_cell_known(t, p->first_offset);
+    cli_cell_known(t, p->written_ms);
+    cli_cell_known(t, blocked_by(v, p, 1));
 }
 
 static void add_transaction(struct cli_table *t, const struct txn_view_one *one)
 {
     cli_cell(t, one->id);
     cli_cell_number(t, one->producer_id);
-    group_cell(t, one->producer_epoch);
+    cli_cell_known(t, one->producer_epoch);
     cli_cell(t, one->state);
-    group_cell(t, one->since_ms);
-    group_cell(t, one->timeout_ms);
+    cli_cell_known(t, one->since_ms);
+    cli_cell_known(t, one->timeout_ms);
 }
 
 static int print_for_programs(struct cli *c, const struct txn_view *v)

@@ -365,15 +365,6 @@ struct bytes link_mirror_message(struct arena *arena,
 
 /* ---- cells ---- */
 
-void link_cell_number(struct cli_table *t, int64_t number)
-{
-    if (number < 0) {
-        cli_cell_none(t);
-    } else {
-        cli_cell_number(t, number);
-    }
-}
-
 void link_cell_text(struct cli_table *t, struct bytes text)
 {
     cli_cell(t, text.len == 0 ? BYTES_NULL : text);

@@ -72,6 +72,5 @@ struct bytes link_mirror_message(struct arena *arena,
 struct bytes link_promotion_note(struct arena *arena,
                                  const struct describe_links_response_link *link);
 
-/* Table cells that are empty for a negative number or an empty text. */
-void link_cell_number(struct cli_table *t, int64_t number);
+/* A table cell that has no value if the text is empty. */
 void link_cell_text(struct cli_table *t, struct bytes text);

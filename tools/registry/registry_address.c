@@ -5,22 +5,20 @@
 #include "tools/registry/registry_address.h"
 
 #include "base/percent.h"
+#include "base/text.h"
 #include "protocol/registry/client/registry_call.h"
 #include "tools/cli/client_settings.h"
 
 #include <stdlib.h>
-
-static bool begins_with(struct bytes text, struct bytes prefix)
-{
-    return bytes_equal_ignoring_case(bytes_slice(text, 0, prefix.len), prefix);
-}
 
 /* 0 unless the text begins with http:// or https://. */
 static size_t scheme_len(struct bytes text)
 {
     const struct bytes plain = BYTES("http://"), secure = BYTES("https://");
 
-    return begins_with(text, plain) ? plain.len : begins_with(text, secure) ? secure.len : 0;
+    return text_starts_ignoring_case(text, plain)    ? plain.len
+           : text_starts_ignoring_case(text, secure) ? secure.len
+                                                     : 0;
 }
 
 static enum err add_url(struct arena *arena, struct bytes url, struct registry_address *out)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/json/json_out.h"
+#include "base/text.h"
 
 enum { DEPTH_MAX = 8, RULE_NAME_BYTES_MAX = 256 };
 
@@ -63,14 +64,6 @@ static enum err text_of(const struct json_node *n, const char *field, struct byt
     }
     *out = n->kind == JSON_KIND_BOOLEAN ? bytes_of(n->is_true ? "true" : "false") : n->text;
     return OK;
-}
-
-static bool is_one_of(struct bytes text, const char *const *names)
-{
-    while (*names != NULL && !bytes_equal(text, bytes_of(*names))) {
-        names++;
-    }
-    return *names != NULL;
 }
 
 static int by_name(const void *a, const void *b)
@@ -264,11 +257,11 @@ static enum err print_rule(struct printer *p, const struct json_node *rule, cons
     json_out_close(&p->out, '}');
 
     TRY(check_rule_name(name));
-    if (!is_one_of(kind, kinds)) {
+    if (!text_is_one_of(kind, kinds)) {
         return fail(ERR_MALFORMED, "the `kind` of rule `%.*s` must be TRANSFORM or CONDITION",
                     BYTES_ARG(name));
     }
-    if (!is_one_of(mode, modes)) {
+    if (!text_is_one_of(mode, modes)) {
         return fail(ERR_MALFORMED, "the `mode` of rule `%.*s` in %s must be %s, %s or %s",
                     BYTES_ARG(name), list, modes[0], modes[1], modes[2]);
     }
@@ -337,7 +330,7 @@ static enum err print_rules(struct printer *p, const struct json_node *lower,
         json_out_close(&p->out, ']');
     }
     TRY(print_text(p, is_missing(enable_at) ? lower : upper, "enableAt", "", &environment));
-    if (environment.len > 0 && !is_one_of(environment, environments)) {
+    if (environment.len > 0 && !text_is_one_of(environment, environments)) {
         return fail(ERR_MALFORMED, "`enableAt` must be ALL, CLIENT, GATEWAY, SERVER or NONE");
     }
     return OK;

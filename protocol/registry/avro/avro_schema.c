@@ -3,6 +3,7 @@
  * The parser, the printer and the JSON converters share them.
  */
 #include "protocol/registry/avro/avro_schema.h"
+#include "base/text.h"
 
 struct bytes avro_kind_name(enum avro_kind kind)
 {
@@ -31,14 +32,6 @@ struct bytes avro_order_name(enum avro_order order)
     return bytes_of(names[order]);
 }
 
-static bool is_one_of(struct bytes name, const char *const *words)
-{
-    while (*words != NULL && !bytes_equal(name, bytes_of(*words))) {
-        words++;
-    }
-    return *words != NULL;
-}
-
 bool avro_is_property(const struct avro_type *t, struct bytes name)
 {
     static const char *const of_both[] = {"type", "name", "doc", "aliases", NULL};
@@ -49,7 +42,8 @@ bool avro_is_property(const struct avro_type *t, struct bytes name)
     if (t != NULL && t->kind == AVRO_ENUM && bytes_equal(name, BYTES("default"))) {
         return false;
     }
-    return !is_one_of(name, of_both) && !is_one_of(name, t == NULL ? of_fields : of_types);
+    return !text_is_one_of(name, of_both) &&
+           !text_is_one_of(name, t == NULL ? of_fields : of_types);
 }
 
 enum json_kind avro_json_kind(const struct avro_type *t)

@@ -205,15 +205,3 @@ int32_t streams_topology_topic(const struct streams_topology *t, struct bytes to
 
     return found == NULL ? -1 : (int32_t)(found - t->topics.at);
 }
-
-bool streams_topology_uses(const struct streams_topology *t, struct bytes topic)
-{
-    return streams_topology_topic(t, topic) >= 0;
-}
-
-bool streams_topology_reads(const struct streams_topology *t, struct bytes topic)
-{
-    int32_t at = streams_topology_topic(t, topic);
-
-    return at >= 0 && t->topic_roles[at] != STREAMS_TOPIC_CHANGELOG;
-}

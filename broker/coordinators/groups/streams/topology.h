@@ -69,7 +69,3 @@ bool streams_topology_equal(const struct streams_topology *t,
 int32_t streams_topology_find(const struct streams_topology *t, struct bytes subtopology_id);
 /* The index of the name in t->topics, or -1. */
 int32_t streams_topology_topic(const struct streams_topology *t, struct bytes topic);
-/* Returns true if the name is in t->topics. */
-bool streams_topology_uses(const struct streams_topology *t, struct bytes topic);
-/* Returns true if a subtopology reads the topic as a source or repartition topic, so that the group commits offsets for it. */
-bool streams_topology_reads(const struct streams_topology *t, struct bytes topic);
