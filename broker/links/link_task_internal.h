@@ -55,7 +55,7 @@ struct link_round {
 /* A topic that is being promoted. */
 struct promotion_wait {
     struct uuid topic_id;
-    uint64_t ends_hash; /* of the source's end offsets; 0: they were never known */
+    uint64_t ends_hash; /* a hash of the source's end offsets; 0 if they were never known */
     uint64_t quiet_since_us;
     char message[LINK_WAIT_TEXT_BYTES]; /* what the topic waits for; empty: it is ready */
 };
@@ -78,7 +78,8 @@ struct link_task {
     struct source_query query;
     struct link_steps steps;
 
-    struct step_report topics, topics_draft; /* of discovery, in the last round and in this one */
+    /* the reports of topic discovery in the last round and in this one */
+    struct step_report topics, topics_draft;
     int32_t first_creation; /* where in the source's list the search for new topics begins */
     int32_t unmirrored;     /* wanted topics or partitions that have no mirror yet, in this round */
 

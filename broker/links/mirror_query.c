@@ -19,7 +19,7 @@ enum {
     RETENTION_VALID_US = 10 * 1000 * 1000,
     FETCH_BYTES_FIRST = 1 << 10, /* usually the first batch gives the answer */
     FETCH_BYTES_MAX = 1 << 20,
-    FETCH_WAIT_MS = 1000, /* for batches in the source's object store */
+    FETCH_WAIT_MS = 1000, /* allows the source time to read from its object store */
     THROTTLED_FETCHES_MAX = 20,
 };
 

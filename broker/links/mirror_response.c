@@ -18,7 +18,7 @@
 
 enum {
     SLICE_BYTES = 1 << 20,
-    UNCOMMITTED_BYTES_MAX = 32 << 20, /* of one partition */
+    UNCOMMITTED_BYTES_MAX = 32 << 20, /* the limit per partition */
     BLOCKED_US_MAX = 2 * 1000 * 1000,
     BLOCKED_AGAIN_US_MAX = 50 * 1000,
     INVALID_DOUBTS = 3,

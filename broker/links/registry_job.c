@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 enum {
-    MEMORY_PART = 8, /* of the node's memory, for each of the two registries and for the plan */
+    MEMORY_PART = 8, /* the two registries and the plan may each use 1/8 of the node's memory */
     HTTP_TIMEOUT_MS = 10 * 1000,
     PLACEHOLDER_WRITES = 5,
 };
@@ -31,7 +31,7 @@ struct job_state {
     struct registry_client source, local;
     struct registry_server server;
     struct bytes urls;   /* the registry's URLs that have not been tried */
-    struct bytes target; /* of registry_job_get() */
+    struct bytes target; /* the request target of registry_job_get() */
     struct buf body;
     struct registry_api_response response;
     struct registry_contents from, to;

@@ -23,7 +23,7 @@ struct registry_job {
     void *owner;
 
     char failure[OUTBOUND_REASON_BYTES]; /* if not empty, the other results are not set */
-    int64_t version_count;               /* of the source */
+    int64_t version_count;               /* the number of versions in the source's registry */
     struct copy_problems conflicts;      /* versions that cannot keep their id; they are left out */
     struct schema_write *writes;
     size_t write_count;

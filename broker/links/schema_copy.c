@@ -41,7 +41,7 @@ enum copy_state {
     COPY_READING_VERSION, /* this state and the next two repeat for each version on the stack */
     COPY_WRITING_VERSION,
     COPY_DELETING_VERSION, /* softly, as on the source */
-    COPY_UPDATING_LIST,    /* of missing schemas */
+    COPY_UPDATING_LIST,    /* updating the list of missing schemas */
 };
 
 /* A version that waits for its references. */

@@ -22,7 +22,7 @@ struct schema_copy_options {
     struct core *core;
     struct uuid link_id;
     struct outbound *source; /* must outlive the copy */
-    int32_t broker;          /* of the source */
+    int32_t broker;          /* a broker of the source cluster */
     struct bytes subject;    /* TOPIC-key or TOPIC-value, which selects the context; copied */
     struct wire_field field; /* only its id or GUID is read */
     bool gives_up;           /* ask no registry, and end as after a refusal */

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-enum { RETRY_US = US_PER_S }; /* of a promotion, after a step or the controller has failed */
+enum { RETRY_US = US_PER_S }; /* a promotion's pause after a step or the controller has failed */
 
 struct source_topic *source_round_topic(const struct link_task *t, const struct reported_mirror *m)
 {

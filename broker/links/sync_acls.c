@@ -27,7 +27,7 @@ struct acl_sync {
     struct describe_acls_response described;
     struct access_control_entry_record *source; /* sorted */
     int32_t source_count;
-    const struct acl_index *local; /* of context->image */
+    const struct acl_index *local; /* the ACLs of context->image */
     struct uuid origin;
     bool only_revokes; /* an addition would lock out the owner or a node */
     int32_t next_source, next_local;

@@ -203,7 +203,7 @@ void group_sync_start(struct group_sync *g)
         return;
     }
     describe_share_group_offsets_request_init(&g->describe);
-    g->describe.weir_records_max = 0; /* for weir_scheduled */
+    g->describe.weir_records_max = 0; /* makes the response include weir_scheduled */
     g->described_group = (struct describe_share_group_offsets_request_group){
         .group_id = g->group.id, .topics.len = -1};
     g->describe.groups =

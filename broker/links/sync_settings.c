@@ -26,7 +26,7 @@ enum {
 struct settings_sync {
     struct step_task step;
     int8_t type;          /* RESOURCE_TOPIC or RESOURCE_GROUP */
-    int32_t count, next;  /* of the context's topics, or of `groups` */
+    int32_t count, next;  /* a count of, and an index into, the context's topics or `groups` */
     struct bytes *groups; /* in the context's arena */
     struct list_config_resources_request list;
     struct list_config_resources_response listed;

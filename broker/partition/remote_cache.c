@@ -14,10 +14,10 @@
 enum {
     MISS_BYTES_MIN = 256 << 10,
     PIECE_BYTES_MAX = 8 << 20,
-    PIECES_MIN = 4, /* that fit into the cache, and that the quota allows per second */
+    PIECES_MIN = 4, /* at least this many pieces fit in the cache, and in one second of the quota */
     WINDOW_BYTES_MAX = 32 << 20,
     WINDOW_PIECES_MAX = 32,
-    QUEUE_ENTRY_BYTES = 8 << 10, /* of the cache's size, for each piece that may be queued */
+    QUEUE_ENTRY_BYTES = 8 << 10, /* one piece may be queued per this many bytes of cache */
     QUEUE_MAX = 4096,
     TURN_BYTES = 1 << 20,
     WAKES_PER_RUN = 64,

@@ -33,9 +33,10 @@ struct remote_piece {
     uint8_t *bytes;
     size_t charged_bytes;
     uint32_t verified_from, verified_to;
-    uint64_t run_bytes; /* of this piece and those before it that were read in sequence */
-    uint64_t used_us;   /* of the last lookup or change of state */
-    bool is_wanted;     /* a reader has missed it, and has not had any of it yet */
+    /* the size of this piece plus the earlier pieces that were read in sequence */
+    uint64_t run_bytes;
+    uint64_t used_us; /* the time of the last lookup or change of state */
+    bool is_wanted;   /* a reader has missed it, and has not had any of it yet */
     bool is_served, is_finished;
     int corrupt_count;
     struct list waits;

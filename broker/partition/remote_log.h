@@ -15,7 +15,7 @@ enum { LOG_START_UNKNOWN = -1, REMOTE_READ_FAILURE_BYTES = 512 };
 
 /* The last object that a reader could not read. It is forgotten when `offset`, or any part of a missing object, has been read. */
 struct remote_read_failure {
-    int64_t base, end; /* of the object; `end` is 0 if there is none */
+    int64_t base, end; /* the object's offsets; `end` is 0 if there is no object */
     int64_t offset;
     uint64_t since_us, last_us;
     bool
@@ -26,8 +26,8 @@ struct remote_read_failure {
 /* The objects are in offset order and do not overlap. They cover `start` up to `end`, and `end` is not below the local start unless
  * there are none. An offset from `start` up to the local start that no object has gives a storage error. */
 struct remote_log {
-    int64_t start; /* of both tiers; it may lie inside the first object */
-    int64_t end;   /* of the last object; only valid if there is one */
+    int64_t start; /* the log start across both tiers; it may lie inside the first object */
+    int64_t end;   /* the end offset of the last object, if there is one */
     size_t object_count;
     struct remote_read_failure *failure; /* the observer's, for readers to update; may be NULL */
 };

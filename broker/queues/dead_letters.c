@@ -29,9 +29,10 @@ enum {
 };
 
 enum write_state {
-    WRITE_NEW,       /* the batch is empty, and may wait for the disk */
-    WRITE_SEARCHING, /* for letters that an earlier attempt has stored (letter_search.h) */
-    WRITE_SEARCHED,  /* like WRITE_NEW, but no further search is needed */
+    WRITE_NEW, /* the batch is empty, and may wait for the disk */
+    /* searching for letters that an earlier attempt has stored (letter_search.h) */
+    WRITE_SEARCHING,
+    WRITE_SEARCHED, /* like WRITE_NEW, but no further search is needed */
     WRITE_PRODUCING,
 };
 

@@ -17,7 +17,8 @@ struct letter_batch {
     struct buf headers, bytes;         /* `bytes` is the finished batch, and empty until then */
 
     /* From the dead-letter topic. */
-    bool is_for_sqs, deduplicates; /* it is an SQS queue; it has a de-duplication window */
+    /* whether the target is an SQS queue, and whether it has a de-duplication window */
+    bool is_for_sqs, deduplicates;
     size_t bytes_max;
     enum codec codec;        /* for a letter that fits only compressed */
     size_t packed_bytes_max; /* such a letter's limit before compression; 0: no compression */

@@ -26,8 +26,9 @@
 
 struct share_acquired {
     int64_t first_offset, last_offset;
-    int16_t delivery_count;    /* includes this delivery; stops at INT16_MAX */
-    int64_t first_received_ms; /* for a receive: the wall-clock time of the first one */
+    int16_t delivery_count; /* includes this delivery; stops at INT16_MAX */
+    /* the wall-clock time of the record's first receive; set only for a receive */
+    int64_t first_received_ms;
 };
 
 enum { SHARE_PART_RECEIPTS_MAX = 1024 };

@@ -32,7 +32,7 @@ enum {
     SQS_ATTRIBUTES_MAX = 10,            /* per message that a client sends */
     SQS_RECORD_ATTRIBUTES_MAX = 100,    /* per stored record; further headers are ignored */
     SQS_ATTRIBUTE_NAME_BYTES_MAX = 256, /* also limits an attribute's type */
-    SQS_TOKEN_BYTES_MAX = 128,          /* of group, deduplication and attempt ids */
+    SQS_TOKEN_BYTES_MAX = 128,          /* the longest group, deduplication or attempt id */
     SQS_TRACE_BYTES_MAX = 4096,
     /* A batch with one message is at most this much larger than sqs_message_bytes(). */
     SQS_RECORD_OVERHEAD_BYTES = 16 << 10,

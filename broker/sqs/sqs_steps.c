@@ -11,7 +11,8 @@ enum {
     MISSING_CATCH_UP_US = 10 * US_PER_S,
     CHANGE_US = 15 * US_PER_S,
     CHANGE_RETRY_US = 100 * US_PER_MS,
-    CHANGE_ARRIVAL_US = 5 * US_PER_S, /* for an accepted change to reach this core's image */
+    /* the time allowed for an accepted change to reach this core's image */
+    CHANGE_ARRIVAL_US = 5 * US_PER_S,
 };
 
 void *sqs_task_new(struct sqs_call *call, size_t bytes, sqs_step *then)

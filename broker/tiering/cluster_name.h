@@ -10,7 +10,8 @@
 struct bytes cluster_own_name(const struct image *image, struct arena *arena);
 struct bytes cluster_heartbeat_key(struct arena *arena, struct bytes name);
 
-/* The id that the cluster with this name writes into owner files from feature level 5 on. A fork has another one than its original. */
+/* The id that the cluster with this name writes into owner files from feature level 5 on. A fork's
+ * id differs from its original's. */
 int64_t cluster_name_id(struct bytes name);
 /* Does this content of an owner file name the cluster of this image? `owner_id` is that of its folder record. */
 bool cluster_is_owner(const struct image *image, int64_t owner_id, struct bytes text);

@@ -39,7 +39,8 @@ static void adopt(struct remote_import *im, int64_t valid_end, bool resumes)
 
     for (int32_t i = 0; i < im->found.len; i++) {
         if (im->found.at[i].history == range->history && im->found.at[i].end > range->end) {
-            valid_end = MIN(valid_end, range->end); /* that object's offsets will be reused */
+            /* the offsets of an object beyond the range will be reused */
+            valid_end = MIN(valid_end, range->end);
         }
     }
     range->closed_end = image_allows(j->image, FEATURE_LEVEL_5) ? range->closed_end : 0;

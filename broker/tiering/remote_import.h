@@ -10,11 +10,11 @@ enum log_match {
     LOG_DIFFERS,    /* the log has other records, or the comparison failed */
 };
 
-/* In the order in which they run. The last two run only if the log must catch up. */
+/* The steps of an import, in order. The last two run only if the log must catch up. */
 enum import_step {
     IMPORT_LISTING,
     IMPORT_READING_MANIFEST,
-    IMPORT_MATCHING_LOG,      /* log_match.c */
+    IMPORT_MATCHING_LOG,      /* State for log_match.c. */
     IMPORT_FINDING_MARKERS,   /* cut_transactions.c */
     IMPORT_FINDING_PRODUCERS, /* uploaded_sequences.c */
 };
@@ -23,7 +23,8 @@ struct remote_import {
     struct remote_scan scan;
     enum import_step step;
     ARRAY_OF(struct remote_entry) found; /* all objects in the folder */
-    struct listed_manifest newest; /* of the history that the folder record names, if it has one */
+    /* the newest manifest; if the folder record names a history, the newest of that history */
+    struct listed_manifest newest;
     struct remote_state state;
     struct remote_list list; /* the objects of state.range */
     remote_step *after_step; /* the `done` of the three functions below */
@@ -33,9 +34,9 @@ struct remote_import {
     int64_t common_end;        /* the end of the log or of the objects, whichever is lower */
     struct batch_header local; /* the log's last batch before common_end */
 
-    /* cut_transactions.c and uploaded_sequences.c */
+    /* State for cut_transactions.c and uploaded_sequences.c. */
     struct buf last_batches; /* struct producer_batch */
-    int64_t sequences_from;  /* the offset from which objects are searched for them */
+    int64_t sequences_from;  /* objects from this offset on are searched for last_batches */
     bool may_be_foreign;     /* another cluster may have uploaded those objects */
     ARRAY_OF(struct batch_end_transaction) open; /* the transactions without a marker so far */
     size_t entry; /* the index in `list` of the next object to search */

@@ -162,7 +162,7 @@ static void request_done(struct core *c, struct object_request *r)
         c->tiering->is_store_silent = false;
         c->tiering->failing_us = 0;
     }
-    if (!task_is_pending(&j->task)) { /* abandoned */
+    if (!task_is_pending(&j->task)) { /* the job was abandoned */
         job_free(j);
         return;
     }

@@ -22,7 +22,7 @@ typedef void remote_step(struct remote_job *j);
 
 struct remote_job_kind {
     const char *what; /* for messages: "upload" */
-    size_t bytes;     /* of the larger struct, which begins zeroed */
+    size_t bytes;     /* the size of the struct that embeds the job, which starts zeroed */
     remote_step *start;
     remote_step *deinit; /* frees its memory; may be NULL */
 };
@@ -62,7 +62,7 @@ struct remote_job {
     bool needs_ownership;
     remote_step *after_owner;
     uint8_t owner_text[REMOTE_OWNER_BYTES + 1];
-    uint64_t owner_hash; /* of the owner file's content in the last read */
+    uint64_t owner_hash; /* the hash of the owner file's content at the last read */
     int owner_reads, owner_matches;
 };
 
@@ -110,7 +110,8 @@ struct listed_manifest {
 /* Empties the job's arena, and downloads a manifest into it. Overwrites j->key. */
 void remote_job_get_manifest(struct remote_job *j, int32_t partition, struct listed_manifest m,
                              remote_step *next);
-/* Call it from that `next`. ERR_NOT_FOUND, or an error of remote_manifest_parse(). The job must end after ERR_NOMEM. */
+/* Parses the download. Call it from the `next` of remote_job_get_manifest(). Fails with
+ * ERR_NOT_FOUND, or an error of remote_manifest_parse(). The job must end after ERR_NOMEM. */
 enum err remote_job_parse_manifest(struct remote_job *j, struct remote_manifest *out);
 
 /* Keys to delete, copied from a page of a listing. A zeroed struct is empty. */

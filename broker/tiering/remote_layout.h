@@ -23,7 +23,7 @@ struct remote_entry {
     int64_t append_ms;    /* none of its records was appended later */
     uint32_t history;     /* random; a partition gets a new one when its offsets may be reused */
     uint32_t id;          /* random; a rewritten object keeps it */
-    uint32_t previous_id; /* of the object before it */
+    uint32_t previous_id; /* the id of the preceding object */
     uint32_t nonce;       /* random for each upload */
 };
 

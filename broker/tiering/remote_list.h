@@ -21,7 +21,7 @@ enum {
 
 struct remote_state {
     struct remote_range range;
-    uint64_t sequence; /* of the next entry */
+    uint64_t sequence; /* the sequence number of the next entry */
     int64_t revision;  /* no manifest of this cluster has a higher revision */
     /* The newest manifest that is known to exist. Its revision is 0 if there is none. */
     struct remote_published {
@@ -35,7 +35,7 @@ struct remote_state {
     bool is_taken; /* the owner file named another cluster; a reclaim clears this */
 
     /* The rest, and range.closed_end, are stored only from feature level 5 on. */
-    int32_t reclaim_term, accepted_term; /* of the folder record, as far as they were applied */
+    int32_t reclaim_term, accepted_term; /* the folder record's terms that have been applied */
     struct remote_warnings {
         int64_t other_end; /* the end offset of a conflicting history; 0: none */
         uint32_t other_history;
@@ -44,8 +44,8 @@ struct remote_state {
     /* The latest events that could make the log old, and after which a leader has compared it with the bucket. */
     struct remote_recoveries {
         int64_t restored_ms;  /* wall-clock time of `weir cluster restore` */
-        int32_t forced_term;  /* of a forced recovery */
-        uint32_t quorum_term; /* of a quorum rebuild */
+        int32_t forced_term;  /* the term of the latest forced recovery */
+        uint32_t quorum_term; /* the term of the latest quorum rebuild */
     } checked;
 };
 
@@ -61,7 +61,7 @@ struct remote_list {
     struct remote_entry *at; /* at[0] to at[count - 1] */
     size_t count;
     uint64_t first_sequence;
-    uint64_t data_bytes;         /* of all entries */
+    uint64_t data_bytes;         /* the sum over all entries */
     int64_t offsets;             /* the number of offsets in all entries */
     struct remote_entry *memory; /* private, like `cap` */
     size_t cap;

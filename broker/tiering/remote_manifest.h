@@ -18,7 +18,7 @@ struct remote_range {
     int64_t start, end;      /* the log start, and the first offset that is not uploaded */
     int64_t enabled_end;     /* the high watermark when tiering began */
     int64_t producer_id_max; /* the highest in any object so far, or BATCH_NO_PRODUCER_ID */
-    uint32_t last_id;        /* of the last object */
+    uint32_t last_id;        /* the id of the last uploaded object */
     uint32_t history;
     /* Every transaction that began before this offset has its marker before `end`. 0: unknown, as always below feature level 5. */
     int64_t closed_end;
@@ -43,7 +43,8 @@ enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out)
 enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remote_manifest *out);
 /* Replaces the content of `out` with the value for remote_manifest.producers. ERR_NOMEM or ERR_LIMIT. */
 enum err remote_manifest_encode_producers(const struct producers *p, int64_t end, struct buf *out);
-/* Takes the first batch off such a value. The batch is untrusted. Returns false if there is none. */
+/* Takes the first batch off remote_manifest.producers. The batch is untrusted. Returns false if
+ * there is none. */
 bool remote_manifest_next_batch(struct bytes *rest, struct producer_batch *out);
 /* A checksum of what a manifest would say about the topic. It is never 0. */
 uint32_t remote_manifest_topic_crc(const struct image_topic *topic);

@@ -141,7 +141,7 @@ static void emptied(struct remote_job *j)
         remote_job_submit(j, remove_record);
     } else if (purge->current->has_had_keys ||
                image_topic_by_name(j->core->image, REMOTE_STATE_TOPIC) == NULL) {
-        remove_record(j); /* without that topic, nothing was uploaded */
+        remove_record(j); /* without __remote_log_state, nothing was uploaded */
     } else {
         remote_job_find_heartbeat(j, heartbeat_read);
     }

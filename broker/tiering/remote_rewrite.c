@@ -14,7 +14,7 @@ enum { MIB = 1 << 20, BLOCKS_PER_TURN = 16 };
 struct rewrite {
     struct remote_put put;
     struct remote_entry old;
-    uint8_t *bytes; /* of the old object */
+    uint8_t *bytes; /* the content of the old object */
     struct remote_index index;
     uint32_t block;
 };

@@ -26,7 +26,7 @@ enum {
     RETRY_US = 1000 * 1000,
     BACKOFF_US_MIN = 250 * 1000,
     BACKOFF_US_MAX = 256 * 1000 * 1000,
-    SECOND_SWEEP_TIMEOUTS = 2, /* a request has ended by then */
+    SECOND_SWEEP_TIMEOUTS = 2, /* after this many timeouts, a failed request has normally ended */
     FINAL_SWEEP_TIMEOUTS =
         20, /* for a process that was paused, or a request that was stuck in a proxy */
 };

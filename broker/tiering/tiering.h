@@ -19,8 +19,9 @@ struct tiering_status {
     int64_t start;
     int64_t end; /* the manifest covers all offsets before this one */
     int64_t bytes, objects;
-    int64_t missing_offsets;    /* offsets known to be in neither tier */
-    int64_t lag_bytes, lag_ms;  /* of the records from `end` on; the size is approximate */
+    int64_t missing_offsets; /* offsets known to be in neither tier */
+    /* the approximate size, and the age, of the records from `end` on */
+    int64_t lag_bytes, lag_ms;
     int64_t delete_lag_offsets; /* offsets before `start` whose objects may still exist */
 };
 

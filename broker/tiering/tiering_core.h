@@ -15,7 +15,7 @@ struct tiering {
     struct list jobs;       /* struct remote_job */
     int64_t opened_version; /* the image's version at startup; INT64_MAX if there was none */
     size_t reserved_bytes;
-    struct buf spares[TIERING_SPARES_MAX]; /* buffers of full objects, for the next ones */
+    struct buf spares[TIERING_SPARES_MAX]; /* buffers of uploaded objects, kept for reuse */
     int spare_count;
     struct timer spare_timer; /* frees the spare buffers */
     int probe_count;          /* running jobs of write_gate.c */
@@ -32,7 +32,8 @@ struct tiering {
 
 /* The most record bytes that an object may have now. */
 size_t tiering_object_bytes(const struct core *c);
-/* Returns true if the log may start a job that needs so much memory. Otherwise it is queued, and woken when its turn has come. */
+/* Returns true if the log may start a job that needs this much memory. Otherwise the log is queued,
+ * and woken when its turn has come. */
 bool tiering_take_turn(struct tiered_log *t, size_t bytes);
 /* Takes the log out of the queue, if it is there. */
 void tiering_leave_queue(struct tiered_log *t);

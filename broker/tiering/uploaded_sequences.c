@@ -21,7 +21,7 @@
 enum {
     SEARCH_BYTES_MAX = 1 << 30,
     RESTORE_SEARCH_BYTES_MAX = 64 << 20,         /* a restore searches every partition */
-    BATCHES_MAX = 10000 * PRODUCER_BATCHES_SENT, /* a log remembers no more */
+    BATCHES_MAX = 10000 * PRODUCER_BATCHES_SENT, /* the most batches that a log remembers */
 };
 
 static int64_t end_of(const struct producer_batch *b)

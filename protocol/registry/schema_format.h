@@ -59,7 +59,7 @@ struct schema_finding {
 
 /* Can `reader` read everything that was written with `writer`? */
 struct schema_comparison {
-    const struct schema *reader, *writer; /* of one format */
+    const struct schema *reader, *writer; /* both must have the same format */
     bool reader_is_newer;                 /* affects only the descriptions: "added" or "removed" */
     bool is_lenient;                      /* JSON Schema's LENIENT policy */
     int64_t steps;                        /* result, also after an error */

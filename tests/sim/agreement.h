@@ -18,7 +18,7 @@ struct agreed {
 struct agreement {
     struct agreed *at; /* every new highest commit index observed */
     size_t count, cap;
-    uint32_t seen_in_term; /* the term of the replica that reported the last one */
+    uint32_t seen_in_term; /* the term of the replica that reported the newest commit index */
     struct {
         uint32_t term;
         uint64_t commit;

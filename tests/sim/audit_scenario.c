@@ -244,7 +244,7 @@ static void keep_records(struct world *w, struct bytes batches)
     }
 }
 
-/* Appends the next records of the topic. True: it has ended. */
+/* Appends the next records of the topic. Returns true at the end of the topic. */
 static bool read_more(struct world *w)
 {
     const struct image_topic *topic = image_topic_by_name(core_of(w, 0)->image, AUDIT_TOPIC);

@@ -14,8 +14,8 @@
 enum {
     TICK_US = 20 * 1000,
     FINISH_US = 600 * 1000 * 1000,
-    STRETCH = 1500,       /* offsets with one mix of headers */
-    REPEAT_DISTANCE = 50, /* from a duplicate to its original */
+    STRETCH = 1500,       /* this many consecutive offsets share one mix of headers */
+    REPEAT_DISTANCE = 50, /* offsets between a duplicate and its original */
     SKEW_MS = 60 * 1000,
     VALUE_BYTES_MAX = 700,
     KEY_HEAD = 1 << 20,
@@ -62,7 +62,7 @@ static bool is_duplicate(const struct bands_stage *s, int64_t offset)
            draw(s, offset, 4, 4) == 0;
 }
 
-/* Its original may have been deleted before a replica saw it. */
+/* True for a duplicate whose original may have been deleted before a replica saw it. */
 static bool is_doubtful(const struct bands_stage *s, int64_t offset)
 {
     return offset < s->deleted_to + (is_duplicate(s, offset) ? REPEAT_DISTANCE : 0);
@@ -285,7 +285,8 @@ static void take_run(struct bands_user *u, const struct bands_run *run, int64_t 
     const struct bands_stage *s = u->stage;
     int64_t count = (int64_t)sim_random_range(s->random, 1, (uint64_t)run->count);
     bool ascends = bands_ascend(u->reader);
-    /* A pass that was begun under a clock too far ahead to wait for is finished by that clock. */
+    /* A pass may have begun while the clock was far ahead. The test cannot wait that long, so it
+     * finishes the pass at the pass's own time. */
     int64_t pass_ms = bands_position(u->reader)->bands[run->priority].pass_ms;
 
     now_ms = run->ascends && pass_ms - 1 - now_ms > SKEW_MS ? pass_ms - 1 : now_ms;
@@ -319,7 +320,7 @@ static bool is_later(const struct bands_stage *s, const struct band_position *at
                         : due_ms >= bands_stage_due_ms(s, run->offset);
 }
 
-/* Nothing that is ready was passed over. `run` NULL: the reader has found nothing. */
+/* Checks that the reader skipped no ready record. `run` is NULL if the reader found nothing. */
 static void check_choice(const struct bands_user *u, const struct bands_run *run, int64_t now_ms)
 {
     const struct bands_stage *s = u->stage;
@@ -349,7 +350,7 @@ static void check_choice(const struct bands_user *u, const struct bands_run *run
     }
 }
 
-/* The reader has caught up. */
+/* Checks the backlog of a reader that has caught up. */
 static void check_backlog(const struct bands_user *u, int64_t end)
 {
     struct bands_backlog b = bands_backlog(u->reader, end);

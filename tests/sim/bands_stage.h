@@ -28,7 +28,7 @@ struct bands_stage;
 struct bands_model {
     struct {
         int64_t version, log_end;
-        uint64_t sum; /* of the hashes of all other entries */
+        uint64_t sum; /* the sum of the hashes of all other entries */
     } head;
     uint64_t taken[BANDS_RECORDS_MAX / 64 + 1];
     uint32_t scratch[BANDS_SCRATCH_GROUPS][BANDS_SCRATCH_KEYS]; /* 0: no entry */
@@ -54,7 +54,7 @@ struct bands_stage {
     enum bands_order order;
     bool takes, deletes, loses_records;
     bool reorders;           /* the reader changes between PRIORITY and IN ORDER */
-    bool has_short_segments; /* which gives the index many blocks */
+    bool has_short_segments; /* short segments give the index many blocks */
     bool stays_open;         /* if false, the state is closed and reopened at random */
 
     struct script_client *client;

@@ -35,9 +35,9 @@ struct change {
     struct list_link link;
     struct bucket *bucket;
     struct sim_event *event;
-    struct attempt *attempt; /* NULL once that has ended */
+    struct attempt *attempt; /* NULL once the attempt has ended */
     uint32_t count;
-    struct object objects[]; /* without content: to delete */
+    struct object objects[]; /* an object without content is to be deleted */
 };
 
 struct driver {

@@ -29,7 +29,7 @@ struct bucket_faults {
     uint32_t late_us_max;
     bool is_down;      /* every attempt fails with ERR_AGAIN */
     bool is_denied;    /* every attempt fails with ERR_USAGE */
-    bool is_read_only; /* the same for puts and deletes */
+    bool is_read_only; /* puts and deletes fail with ERR_USAGE */
 };
 
 #define BUCKET_CALM ((struct bucket_faults){.latency_us_min = 2000, .latency_us_max = 30000})
@@ -56,7 +56,7 @@ const struct object_backend *bucket_backend(struct bucket *b);
 
 /* Applies to the attempts that start from now on. */
 void bucket_faults_set(struct bucket *b, struct bucket_faults faults);
-/* While it is cut off, every attempt of this machine stalls. */
+/* Every attempt of the machine stalls while the machine is cut off. */
 void bucket_cut_off(struct bucket *b, struct sim_node *machine, bool is_cut_off);
 
 struct bucket_counts bucket_counts(const struct bucket *b);

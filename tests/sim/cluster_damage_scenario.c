@@ -372,8 +372,9 @@ static bool are_rebuilt(void *context)
     return cluster_stage_is_settled(r->stage);
 }
 
-/* The first segment of partition 0 disappears under one broker or two, so no peer's bytes can be written into it. With two, the
- * replicas must be rebuilt one after the other. The scrubber finds it, unless a reader is earlier. */
+/* The first segment of partition 0 is deleted on one or two running brokers, so it cannot be
+ * repaired in place. Two such replicas must be rebuilt one after the other. The scrubber or a
+ * reader detects the loss. */
 SCENARIO(clusters_rebuild_replicas_that_cannot_be_repaired, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {

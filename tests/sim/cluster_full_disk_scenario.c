@@ -117,7 +117,7 @@ SCENARIO(clusters_stay_usable_when_all_disks_are_full, SIM_FEW_SEEDS)
     cluster_stage_set(&s);
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
     for (int i = 0; i < s.count;
-         i++) { /* the first one lags, the last one has uncommitted records */
+         i++) { /* the first broker lags, and the last has uncommitted records */
         sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
         cluster_stage_power_cut(&s, i);
         fill_disk(&s, i, FREE_BYTES);
@@ -183,7 +183,8 @@ SCENARIO(clusters_elect_a_leader_that_full_disks_can_follow, SIM_FEW_SEEDS)
 
 /* ---- replicas whose records are only in the journal, and find no room at startup ---- */
 
-/* Also checks that such a replica runs no Raft, so that it neither votes nor acknowledges. */
+/* Counts the broker's deferred replicas, and checks that they run no Raft, so that they neither
+ * vote nor acknowledge. */
 static int deferred_replicas(const struct cluster_stage *s, int broker)
 {
     struct node *n = s->brokers[broker].node;

@@ -13,7 +13,7 @@ enum {
     GAP_US_MAX = 4 * 1000 * 1000,
     LAST_US_MAX = 4 * 1000 * 1000,
     PAUSE_US_MAX = 400 * 1000,
-    LIGHT_US_MAX = 5 * 1000 * 1000, /* between two total power failures */
+    LIGHT_US_MAX = 5 * 1000 * 1000, /* the longest time between two power failures of all nodes */
     MOVE_US_MAX = 3 * 1000 * 1000,
     STUCK_US = 2 * 1000 * 1000,
     SETTLED_US = 120 * 1000 * 1000,

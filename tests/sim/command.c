@@ -67,7 +67,7 @@ static const char *text_of(const struct runner *r, struct capture *c)
     return cli_cstr(r->how->arena, (struct bytes){(const uint8_t *)c->text, c->len});
 }
 
-/* Only the first call counts. */
+/* Records the command's status. Calls after the first are ignored. */
 static void set_result(struct runner *r, int status)
 {
     if (r->result.out == NULL) {
@@ -159,7 +159,8 @@ static void drop_line(void *context, const char *text, size_t len)
     (void)len;
 }
 
-/* Keeps the developer's variables from the command, and its signal handlers and log level from the simulator. */
+/* Runs the command in isolation: it sees none of the developer's environment variables, and leaves
+ * the simulator's signal handlers and log level unchanged. */
 static int call_main(struct runner *r, char *line)
 {
     static const char *const variables[] = {"WEIR_BOOTSTRAP", "WEIR_COMMAND_CONFIG",

@@ -16,12 +16,14 @@
 enum { COMMAND_KILLED = 137 };
 
 struct command {
-    /* Nothing else may run on it. If it is down, as a stopped broker is for an offline command, it is down again afterwards.
-     * sim_disk_crash_in() and sim_disk_kill_in() interrupt the command at a disk operation. */
+    /* The machine that runs the command, and nothing else. If the machine is down, as a stopped
+     * broker is for an offline command, it is down again afterwards. sim_disk_crash_in() and
+     * sim_disk_kill_in() interrupt the command at a disk operation. */
     struct sim_node *machine;
     struct arena *arena; /* for the result */
-    const char *user;    /* logs in with SASL/PLAIN as in kafka_link.h; NULL: no login */
-    /* It is killed at this request, counted from 1, just before or soon after sending it. 0: never. */
+    const char *user;    /* the user for SASL/PLAIN, as in kafka_link.h; NULL for no login */
+    /* The command is killed at this request, counted from 1, just before or soon after sending it.
+     * 0: never. */
     uint32_t dies_at;
     /* Called before each request, to inject a fault. It may run the world. May be NULL. */
     void (*on_request)(void *context, uint32_t number);
@@ -30,15 +32,16 @@ struct command {
 
 struct command_result {
     int status;            /* enum cli_exit, or COMMAND_KILLED */
-    const char *out, *err; /* what it printed before it ended */
+    const char *out, *err; /* the command's standard output and standard error */
     uint32_t requests;
 };
 
-/* The line has no "weir", and is split at spaces. The seed fails if the command runs for more than ten simulated minutes. */
+/* Runs a command. The line omits "weir", and is split at spaces. The seed fails if the command runs
+ * for more than ten simulated minutes. */
 struct command_result command_run(const struct command *how, const char *format, ...)
     PRINTF_LIKE(2, 3);
 
 /* For the output of -o jsonl: the first line in which `key` has this string as its value; null if there is none. */
 struct bytes command_row(const char *out, const char *key, const char *value);
-/* The number that a key has in such a line; -1 if it has none. */
+/* Returns the key's number in a line from command_row(), or -1 if there is none. */
 int64_t command_number(struct bytes row, const char *key);

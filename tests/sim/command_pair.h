@@ -4,7 +4,7 @@
 #include "tests/sim/command.h"
 #include "tests/sim/script_client.h"
 
-/* Ends of command lines. */
+/* Suffixes that direct a command line to one of the clusters. */
 #define ON_SOURCE " -b 10.0.9.1"
 #define ON_TARGET " -b 10.0.0.1"
 
@@ -22,7 +22,7 @@ void pair_sleep_ms(const struct command_pair *p, uint64_t ms);
 
 /* Runs a command that must exit with `status`, and returns its output and its errors. */
 const char *pair_run(const struct command_pair *p, int status, const char *line);
-/* Also checks that they contain `text`. */
+/* Like pair_run(), and checks that the output or the errors contain `text`. */
 void pair_expect(const struct command_pair *p, int status, const char *line, const char *text);
 /* Repeats the command until it prints `text`. */
 void pair_await(const struct command_pair *p, const char *line, const char *text);

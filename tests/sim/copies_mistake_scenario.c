@@ -33,7 +33,8 @@ static void finish(struct copies_stage *s, const int64_t *ends)
     copies_end(s);
 }
 
-/* In each variant, some node of the original knows nothing against the process that dials it. */
+/* In each variant, one node of the original cluster has no evidence that the process which dials it
+ * is a copy. */
 SCENARIO(copies_with_a_rebuilt_quorum_never_fence_the_original, SIM_FEW_SEEDS)
 {
     const uint64_t variant = run->seed % 4;
@@ -50,7 +51,8 @@ SCENARIO(copies_with_a_rebuilt_quorum_never_fence_the_original, SIM_FEW_SEEDS)
     if (variant == 2) { /* the original has a new disk */
         site_wipe(&s.home, LAST);
     }
-    for (int i = 1; i < SITE_NODES && variant >= 2; i++) { /* so the copy meets no witness */
+    /* so that the copy meets no node that could recognize it */
+    for (int i = 1; i < SITE_NODES && variant >= 2; i++) {
         if (variant == 3 || i != LAST) {
             sim_net_cut_both(s.spare.at[0].machine, s.home.at[i].machine);
         }
@@ -220,7 +222,8 @@ SCENARIO(copies_stop_waiting_for_a_replica_that_never_answers, SIM_FEW_SEEDS)
         site_offline(&s.home, i, "cluster restore");
         site_start(&s.home, i);
     }
-    first_partition(&s.home, LAST)->replica.group->forgot = true; /* it drops all messages */
+    /* makes the replica drop all messages */
+    first_partition(&s.home, LAST)->replica.group->forgot = true;
     const struct raft_group *g = first_partition(&s.home, 0)->replica.group;
 
     copies_run(&s, 50 * (uint64_t)SECOND_US);
@@ -230,7 +233,7 @@ SCENARIO(copies_stop_waiting_for_a_replica_that_never_answers, SIM_FEW_SEEDS)
     copies_end(&s);
 }
 
-/* As if its log came from another history, with one more internal entry. */
+/* One replica gets an extra internal entry, as if its log came from another history. */
 SCENARIO(copies_whose_entries_end_at_another_index_stop_only_that_replica, SIM_FEW_SEEDS)
 {
     struct copies_stage s = {.run = run, .replicas = SITE_NODES};

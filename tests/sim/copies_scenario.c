@@ -94,7 +94,8 @@ SCENARIO(copies_beside_the_original_never_join_it, SIM_FEW_SEEDS)
     finish(&s.home, NULL);
 }
 
-/* Nothing on disk tells them from the original: the cluster is idle, or below feature level 5. */
+/* Nothing on disk distinguishes the copies from the original: the cluster is idle, or below feature
+ * level 5. */
 SCENARIO(copies_that_met_a_running_original_never_replace_it, SIM_FEW_SEEDS)
 {
     struct copies_stage s = {.run = run,

@@ -338,7 +338,8 @@ void copies_begin(struct copies_stage *s)
 {
     struct sim_profile profile = *sim_profile_of(s->run->sim);
 
-    profile.tail_ppm = profile.slow_ppm = 0; /* evidence that has not arrived proves nothing */
+    /* no long delays: a node can act only on evidence that has reached it */
+    profile.tail_ppm = profile.slow_ppm = 0;
     sim_profile_set(s->run->sim, &profile);
     s->clients = sim_node_add(s->run->sim, "10.0.8.1");
     s->shell = sim_node_add(s->run->sim, "10.0.9.1");

@@ -17,14 +17,14 @@ struct site {
         struct sim_node *machine;
         struct config *config;
         struct node *node;       /* NULL: down */
-        struct err_kept refusal; /* why it has stopped by itself or did not start */
+        struct err_kept refusal; /* why the node stopped by itself or failed to start */
     } at[SITE_NODES];
 };
 
 struct copies_stage {
     struct scenario_run *run;
-    bool uses_seeds;       /* instead of a list of voters */
-    int replicas;          /* 0: three */
+    bool uses_seeds;       /* nodes join through a seed instead of a list of voters */
+    int replicas;          /* 0 means three replicas */
     const char *level_max; /* may be NULL */
     bool
         checks_apart; /* no node may reach a process of the other site, or have an inconsistent replica */
@@ -52,7 +52,7 @@ void site_set(struct site *t, const char *key, const char *value);
 void site_start(struct site *t, int node);
 void site_start_all(struct site *t);
 void site_stop(struct site *t, int node);
-/* A kill or a power failure. */
+/* Kills the node or cuts its power. */
 void site_crash(struct site *t, int node);
 /* Replaces the node's directory with its backup. */
 void site_put_back(struct site *t, int node);

@@ -21,7 +21,7 @@ enum {
     PAUSE_US_MAX = 50 * 1000,
     WATCH_US = 8 * SECOND_US,
     PATIENCE_US = 30 * SECOND_US,
-    FAILOVER_US = 600 * 1000, /* after a process has died */
+    FAILOVER_US = 600 * 1000, /* the time allowed for a failover after a process has died */
     ELECT_TIMEOUT_MS = 2000,
     NAMES_BYTES_MAX = 1 << 20,
 };
@@ -31,9 +31,9 @@ struct corrupt_cluster {
     struct script_client *client;
     int brokers[REPLICAS]; /* the replicas' brokers; the first is preferred, and corrupt */
     uint64_t corrupt_id;
-    char paths[REPLICAS][ENV_PATH_BYTES]; /* of the corrupt files */
+    char paths[REPLICAS][ENV_PATH_BYTES]; /* the paths of the corrupt files */
     bool may_lead;                        /* whether the corrupt replica may lead */
-    int64_t segment_base;                 /* of the segment to corrupt */
+    int64_t segment_base;                 /* the base offset of the segment to corrupt */
     /* What a node does with PEER_REBUILD messages. */
     bool refuses_rebuilds, ignores_notices;
 };
@@ -244,7 +244,8 @@ static void kill_leader(struct corrupt_cluster *c)
     kill_broker(c, leader(c));
 }
 
-/* Its node stays alive, so the followers' election timeouts decide. */
+/* Silences the leader while its node stays alive, so that only the followers' election timeouts
+ * detect the failure. */
 static void silence_leader(struct corrupt_cluster *c)
 {
     const struct partition *p = script_replica(c->client, leader(c), NODE_TOPIC, 0);

@@ -6,15 +6,16 @@
 
 #include "tests/sim/scenario.h"
 
-/* True in so many percent of the seeds. `weir_sim --with NAME`, `--without NAME` and `--without all` force it. */
+/* True in the given percentage of the seeds. `weir_sim --with NAME`, `--without NAME` and
+ * `--without all` force it. */
 bool draw_option(struct scenario_run *run, const char *name, uint32_t percent);
-/* One of the values, each as likely. `--with NAME=VALUE` forces it. */
+/* Returns one of the values, with equal probability. `--with NAME=VALUE` forces it. */
 int64_t draw_pick_from(struct scenario_run *run, const char *name, const int64_t *values,
                        size_t count);
 #define draw_pick(run_, name_, ...)                                 \
     draw_pick_from((run_), (name_), (const int64_t[]){__VA_ARGS__}, \
                    sizeof((const int64_t[]){__VA_ARGS__}) / sizeof(int64_t))
-/* A number that is neither printed nor forced. */
+/* Returns a random number that is not printed, and that --with cannot force. */
 uint64_t draw_below(const struct scenario_run *run, const char *name, uint64_t below);
 /* Adds a word to what a failing seed prints. */
 void draw_note(struct scenario_run *run, const char *word);

@@ -95,7 +95,8 @@ SCENARIO(a_node_without_metadata_answers_nothing_when_it_stops, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
-/* The two that remain would need the lost replica for a majority, and replacing it needs a leader. */
+/* The two remaining replicas would need the lost replica for a majority, and replacing it needs a
+ * leader. */
 SCENARIO(a_reassignment_waits_for_a_lost_replica_that_is_to_stay, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = BROKERS};

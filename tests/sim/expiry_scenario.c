@@ -22,7 +22,7 @@ struct watch {
     struct cluster_stage stage;
     uint64_t acked_us[CLUSTER_VALUES_EACH]; /* by offset */
     int32_t acked;
-    uint64_t appended_us[CLUSTER_VALUES_EACH]; /* when the first replica had it */
+    uint64_t appended_us[CLUSTER_VALUES_EACH]; /* when each record reached its first replica */
     int32_t appended;
 };
 

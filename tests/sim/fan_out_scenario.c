@@ -105,7 +105,7 @@ static void strike(struct cluster_stage *s, const struct script_client *admin,
         cluster_stage_power_cut(s, queue);
         break;
     case 2:
-        isolate(s, source); /* it goes on as a deposed leader */
+        isolate(s, source); /* the source's leader keeps forwarding after it is deposed */
         break;
     case 3:
         isolate(s, queue); /* the write hangs, and then the forwarder is lost */
@@ -117,7 +117,7 @@ static void strike(struct cluster_stage *s, const struct script_client *admin,
     sim_net_heal_all(s->run->sim);
 }
 
-/* The request may fail, or take effect unseen. */
+/* The request may fail, or take effect without a response. */
 static void limit_depth(struct script_client *admin, const char *queue)
 {
     struct incremental_alter_configs_request_config depth = {.name = BYTES("weir.queue.depth.max"),
@@ -170,7 +170,8 @@ SCENARIO(published_messages_reach_every_matching_queue, SIM_WITH_NET_ERRORS | SI
         strike(s, admin, &flows[i % COUNT_OF(flows)]);
     }
     sim_profile_set(run->sim, &drawn);
-    /* Visibility timeouts and de-duplication follow the wall clock, so the clocks stay right. */
+    /* Visibility timeouts and de-duplication follow the wall clock, so no clock faults are
+     * injected. */
     struct nemesis *m = cluster_stage_nemesis_of(s, NEMESIS_ALL & ~(1U << NEMESIS_WALL_JUMP),
                                                  GAP_US_MAX, LAST_US_MAX);
 

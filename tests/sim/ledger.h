@@ -18,7 +18,8 @@
 enum {
     LEDGER_PARTITIONS = 3,
     LEDGER_OWNERS_MAX = 3, /* transactional ids */
-    LEDGER_KEYS = 2,       /* partitions for which a group commits offsets */
+    /* the number of keys; a key is a partition for which a group commits offsets */
+    LEDGER_KEYS = 2,
     LEDGER_TRANSACTIONS_MAX = 4096,
 };
 
@@ -28,7 +29,7 @@ enum ledger_outcome { LEDGER_UNKNOWN, LEDGER_COMMITTED, LEDGER_ABORTED };
 
 struct ledger_transaction {
     int32_t owner;
-    int32_t records[LEDGER_PARTITIONS]; /* acknowledged */
+    int32_t records[LEDGER_PARTITIONS]; /* acknowledged records in each partition */
     uint32_t keys;                      /* bitmap of the keys whose offset was accepted */
     int32_t commits_requested;
     enum ledger_outcome outcome; /* according to the EndTxn response */

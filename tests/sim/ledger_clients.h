@@ -72,7 +72,7 @@ struct ledger_reader_options {
 struct ledger_reader *ledger_reader_new(struct env *e, const struct ledger_reader_options *options);
 void ledger_reader_free(struct ledger_reader *r);
 const struct ledger_reading *ledger_reader_got(const struct ledger_reader *r);
-/* True if it has read up to the high watermark, which means that no transaction is open. */
+/* True if the reader has read up to the high watermark, which means that no transaction is open. */
 bool ledger_reader_at_end(const struct ledger_reader *r);
-/* Gets its position, the last stable offset and the high watermark. */
+/* Gets the reader's position, the last stable offset and the high watermark. */
 void ledger_reader_where(const struct ledger_reader *r, int64_t out[3]);

@@ -38,7 +38,7 @@ static bool any_in_flight(const struct ledger_producer *p)
     return false;
 }
 
-/* The batch that may leave now, or -1. */
+/* Returns the batch that may be sent now, or -1. */
 static int32_t next_to_send(struct ledger_producer *p)
 {
     int32_t end = MIN(p->batch_count, p->batch + IN_FLIGHT_MAX);

@@ -395,7 +395,8 @@ static void stumble(struct ledger_producer *p)
     }
 }
 
-/* Carries out ledger_producer_finish(): ends this life without waiting for responses. */
+/* Carries out ledger_producer_finish(): ends the simulated process without waiting for
+ * responses. */
 static void finish(struct ledger_producer *p)
 {
     p->told = false;

@@ -60,13 +60,14 @@ struct ledger_producer {
     uint64_t wait_us;  /* send nothing before this time */
     char name[16], group[16];
     int servers[PLACE_COUNT]; /* the broker for each place; 0 is 10.0.0.1 */
-    uint64_t served_us;       /* when it was last connected */
+    uint64_t served_us;       /* when the producer was last connected */
 
     /* State of the current process. */
-    bool new_protocol;  /* transaction version 2 (KIP-890) */
-    bool java;          /* no pauses, batches in a pipeline, recovery from a timeout */
-    bool stays;         /* a Java producer that begins each transaction in the same partition */
-    bool has_timed_out; /* on purpose, once while the ledger is at peace */
+    bool new_protocol; /* transaction version 2 (KIP-890) */
+    bool java;         /* no pauses, batches in a pipeline, recovery from a timeout */
+    bool stays;        /* a Java producer that begins each transaction in the same partition */
+    /* the producer has let a transaction time out on purpose, which it does once without faults */
+    bool has_timed_out;
     int32_t timeout_ms;
     int64_t producer_id;
     int16_t epoch;
@@ -82,7 +83,7 @@ struct ledger_producer {
     bool commits;
     bool doubts; /* a request got no response, and may arrive late */
     int32_t ends_requested;
-    int32_t steps_left; /* until it crashes or stalls; 0: never */
+    int32_t steps_left; /* steps until the producer crashes or stalls; 0 for never */
     bool falls_silent;
     bool times_out; /* lets the transaction time out on purpose */
     enum kafka_error failed,
@@ -110,7 +111,7 @@ struct ledger_response ledger_response_read(struct ledger_producer *p,
 
 /* ---- ledger_pipeline.c ---- */
 
-/* Sends the batches that may leave now. */
+/* Sends the batches that are ready. */
 void ledger_pipeline_send(struct ledger_producer *p);
 /* Handles the response for one batch. Returns true when none is left in flight; *error is then the result for all of them. */
 bool ledger_pipeline_on_response(struct ledger_producer *p, int32_t index, enum kafka_error *error);

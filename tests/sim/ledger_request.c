@@ -21,7 +21,8 @@ enum {
     LATE_PPM = 30000,
     LATE_US_MAX = 4000000,
     IN_VAIN_US_MAX = 700000,
-    SOON_US_MAX = 50000, /* it races with what the producer does next */
+    /* a delay so short that the late request races with the producer's next one */
+    SOON_US_MAX = 50000,
     BATCH_BYTES_MAX = 1 << 20,
     FILL_BYTES = 600,
 };

@@ -43,7 +43,7 @@ static inline void link_stage_free(struct link_stage *s)
     trio_free(&s->source);
 }
 
-/* `caller` NULL: the node itself. */
+/* If `caller` is NULL, the node itself makes the call. */
 static inline void link_call(struct trio *t, const struct caller *caller, int16_t api,
                              const void *in, void *out)
 {
@@ -90,7 +90,7 @@ static inline enum kafka_error link_alter(struct trio *t, const struct caller *c
     return out.error_code;
 }
 
-/* `topic` NULL: all topics. */
+/* If `topic` is NULL, the action applies to all topics. */
 static inline struct alter_mirrors_request link_action(struct trio *t, const char *action,
                                                        const char *topic)
 {

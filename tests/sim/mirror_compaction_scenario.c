@@ -111,14 +111,14 @@ SCENARIO(mirror_of_a_compacted_topic_goes_on_if_it_missed_nothing, SIM_FEW_SEEDS
     begin(&p, run, is_level_4 ? level_4 : settings, COMPACTED);
     overwrite(&p, SHORT_S);
     pair_link(&p);
-    pause_link(&p); /* long, but the topic is idle */
+    pause_link(&p); /* a long pause, but the topic is idle */
     pair_sleep_ms(&p, LONG_S * UINT64_C(1000));
     pair_run(&p, CLI_OK, "produce kv -k late new" ON_SOURCE);
     resume_link(&p, run->seed % 2 == 0);
     pair_run(&p, CLI_OK, CAUGHT_UP);
 
     pair_sleep_ms(&p, LONG_S * UINT64_C(1000));
-    pause_link(&p); /* short, but the newest record is old */
+    pause_link(&p); /* a short pause, but the newest record is old */
     pair_run(&p, CLI_OK, "produce kv -k deleted -Z" ON_SOURCE);
     overwrite(&p, SHORT_S);
     pair_run(&p, CLI_OK, VERIFY);
@@ -158,7 +158,8 @@ SCENARIO(mirror_stops_if_its_first_copy_outlasts_a_tombstone, SIM_FEW_SEEDS)
     pair_end(&p);
 }
 
-/* In either case the newest common record is older than delete.retention.ms. */
+/* Whether the link is reversed early or late, the newest record that both clusters have is older
+ * than delete.retention.ms. */
 SCENARIO(mirror_is_copied_again_only_if_it_is_reversed_late, SIM_FEW_SEEDS)
 {
     const bool is_late = run->seed % 2 == 0;

@@ -17,11 +17,12 @@ struct source_partition {
     struct mirror_source log;
     int available; /* batches that were written so far */
     int64_t start;
-    int32_t epoch_max;    /* above 0: a fetch with a later last epoch has diverged */
-    int64_t stable_end;   /* above 0: the last stable offset that it reports; otherwise its start */
-    struct bytes instead; /* if not empty: the records of every response */
-    int64_t instead_end;  /* above 0: only of those for a lower offset */
-    enum kafka_error error; /* of every fetch */
+    int32_t epoch_max; /* above 0: a fetch with a later last epoch has diverged */
+    /* if positive, the last stable offset to report; otherwise the log start is reported */
+    int64_t stable_end;
+    struct bytes instead;   /* if not empty: the records of every response */
+    int64_t instead_end;    /* if positive, `instead` applies only to fetches below this offset */
+    enum kafka_error error; /* every fetch gets this error */
 };
 
 struct fetch_stage {
@@ -46,7 +47,7 @@ struct fetch_stage {
         struct fetch_request_partition asked[FETCH_STAGE_PARTITIONS];
         int64_t told_end[FETCH_STAGE_PARTITIONS], told_start[FETCH_STAGE_PARTITIONS];
     } sessions[SERVER_PEERS];
-    uint64_t sent_bytes; /* of records */
+    uint64_t sent_bytes; /* bytes of records that the source has sent */
 };
 
 /* Sets everything up. The source has no records yet, and the topic is no mirror until fetch_stage_write(). */

@@ -29,7 +29,7 @@ struct mirror_world {
     struct script_topic topic;
     struct mirror_source source;
     int available; /* batches that the source has so far */
-    int64_t start; /* its log start offset */
+    int64_t start; /* the source's log start offset */
     bool is_compacted, is_promoted;
     int64_t committed; /* the most that a leader has committed while it was copying */
 };

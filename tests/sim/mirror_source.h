@@ -8,13 +8,16 @@
 #include "broker/partition/partition.h"
 #include "tests/sim/scenario.h"
 
-enum { MIRROR_SOURCE_PRODUCERS = 3 }; /* with the ids from 0 on, which the local cluster uses too */
+/* The source's producer ids start at 0, so they collide with the local cluster's. */
+enum { MIRROR_SOURCE_PRODUCERS = 3 };
 
 struct mirror_source {
     struct batch *batches; /* in the scenario's arena */
     int count;
     bool
-        is_compacted; /* by the mirror; all keys differ, so the check only leaves out transactions */
+        /* the mirror compacts its log; all keys differ, so the check only leaves out
+         * transactions */
+        is_compacted;
 };
 
 struct mirror_source mirror_source_make(struct scenario_run *run, int count);

@@ -118,7 +118,8 @@ SCENARIO(a_leader_with_old_metadata_does_not_go_on_with_a_move, SIM_FEW_SEEDS)
     struct cast c = begin(&s);
     int32_t stale = c.followers[run->seed % 2];
 
-    sim_net_cut_both(machine(&s, c.leader), machine(&s, c.newcomer)); /* it gets no records */
+    /* the new replica gets no records */
+    sim_net_cut_both(machine(&s, c.leader), machine(&s, c.newcomer));
     move(&s, (const int32_t[]){stale, c.newcomer}, 2);
     sim_net_cut_both(machine(&s, c.controller), machine(&s, stale));
     sim_net_cut_both(machine(&s, c.controller), machine(&s, c.newcomer));

@@ -33,7 +33,7 @@ struct node_stage {
     struct sim_random *random;
     struct sim_node *machine;
     struct config *config;
-    struct node *node; /* NULL: it is down */
+    struct node *node; /* NULL while the broker is down */
     struct node_writer *writers[NODE_STAGE_WRITERS_MAX];
     struct node_reader *readers[NODE_STAGE_READERS];
 };

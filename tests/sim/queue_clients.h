@@ -12,7 +12,7 @@ struct queue_client_options {
     struct uuid topic_id;
     int32_t id, partition;
     int server_count;
-    uint32_t pause_us_max; /* between two batches, or for the work on one fetch */
+    uint32_t pause_us_max; /* the longest pause between two batches, or for processing one fetch */
     uint32_t idle_ppm;     /* how often a worker waits for a few seconds before it fetches */
     uint64_t seed;
 };
@@ -20,11 +20,12 @@ struct queue_client_options {
 struct queue_producer;
 struct queue_worker;
 
-/* Sends its jobs in order, idempotently or in transactions, until each is acknowledged. `id` / QUEUE_PARTITIONS says which of the
- * partition's producers it is. */
+/* Creates a producer that sends its jobs in order, idempotently or in transactions, until each is
+ * acknowledged. `id` / QUEUE_PARTITIONS says which of the partition's producers it is. */
 struct queue_producer *queue_producer_new(struct env *e, const struct queue_client_options *o);
 void queue_producer_free(struct queue_producer *p);
-/* True once it has a producer id. Faults must wait for that, because a late InitProducerId would fence it. */
+/* True once the producer has a producer id. Faults must wait for that, because a late
+ * InitProducerId would fence it. */
 bool queue_producer_is_ready(const struct queue_producer *p);
 bool queue_producer_is_done(const struct queue_producer *p);
 

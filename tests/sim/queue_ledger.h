@@ -37,7 +37,7 @@ enum queue_feature {
     QUEUE_PRIORITIES = 1 << 3,
     QUEUE_EXPIRY = 1 << 4,
     QUEUE_IDS = 1 << 5,
-    QUEUE_TRANSACTIONS = 1 << 6, /* the second producer uses them, and aborts some */
+    QUEUE_TRANSACTIONS = 1 << 6, /* the second producer uses transactions, and aborts some */
     QUEUE_READ_COMMITTED = 1 << 7,
     QUEUE_DROPS = 1 << 8, /* the group has no dead-letter topic */
     QUEUE_TRIMS = 1 << 9, /* records are deleted whether or not they are finished */
@@ -64,14 +64,14 @@ struct job {
     bool is_aborted;        /* its transaction will be aborted */
     bool is_uncommitted;    /* it is in a transaction whose commit was not requested yet */
     int64_t offset;         /* -1: not known yet */
-    uint64_t due_us;        /* set when it is first sent; 0 until then */
-    uint64_t fetch_sent_us; /* when the latest fetch that got it was sent */
+    uint64_t due_us;        /* set when the job is first sent; 0 until then */
+    uint64_t fetch_sent_us; /* when the latest fetch that received the job was sent */
     uint64_t ended_us;      /* when an accept or reject was confirmed; 0 until then */
     uint64_t retry_us;      /* the end of the back-off of the last confirmed release */
     uint64_t released_us;   /* when that release was confirmed */
     uint64_t held_until_us; /* the lock of its holder lasts at least until then */
     int32_t delivery_count;
-    int32_t holder;   /* the worker that got it last */
+    int32_t holder;   /* the last worker that received the job */
     int32_t accepts;  /* accepts that were sent and not definitely rejected */
     bool rejected;    /* a reject was sent */
     bool overtaken;   /* a later job of its key was delivered although this one had not ended */
@@ -91,8 +91,9 @@ struct queue_ledger {
     struct job jobs[QUEUE_PARTITIONS][QUEUE_JOBS_MAX];
     int32_t epochs[QUEUE_PARTITIONS]
                   [CLUSTER_BROKERS_MAX]; /* the last epoch in which each broker led */
-    uint64_t dropped[QUEUE_PARTITIONS];  /* as the leaders have counted */
-    int64_t trimmed[QUEUE_PARTITIONS];   /* a request to delete the records below it was sent */
+    uint64_t dropped[QUEUE_PARTITIONS];  /* dropped jobs, as counted by the leaders */
+    /* the deletion of the records below this offset was requested */
+    int64_t trimmed[QUEUE_PARTITIONS];
 };
 
 /* Generates the random jobs. The other fields must already be set. */
@@ -121,7 +122,7 @@ void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker);
 
 struct dead_letter {
     int64_t partition, offset, delivery_count;
-    int64_t job; /* -1: it has no copy */
+    int64_t job; /* -1 if the dead letter has no copy of the job */
     struct bytes message;
     uint64_t written_us;
 };

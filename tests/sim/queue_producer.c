@@ -15,7 +15,7 @@
 enum {
     PORT = 9092,
     PRODUCE_VERSION = 12,
-    TRANSACTION_VERSION = 5, /* of InitProducerId and EndTxn */
+    TRANSACTION_VERSION = 5, /* the version of InitProducerId and EndTxn */
     TRANSACTION_MS = 900 * 1000,
     PRODUCER_ID = 1 << 30,
     BATCH_JOBS_MAX = 6,
@@ -84,7 +84,7 @@ static struct job *jobs_of(const struct queue_producer *p)
     return p->options.ledger->jobs[p->options.partition];
 }
 
-/* Its own first job from `n` on; the count of jobs if there is none. */
+/* Returns the producer's first job at or after `n`, or the number of jobs if there is none. */
 static int32_t own_job_from(const struct queue_producer *p, int32_t n)
 {
     while (n < p->options.ledger->job_count &&

@@ -18,7 +18,7 @@ enum {
 
 static const char *const broker_settings[] = {QUEUE_BROKER_SETTINGS, NULL};
 
-/* The stage's ledger.is_calm and dead_replicas are set, or zero. */
+/* The caller may set the stage's ledger.is_calm and dead_replicas first. */
 static void begin(struct queue_stage *q, struct scenario_run *run, int brokers)
 {
     const struct sim_profile drawn = *sim_profile_of(run->sim);
@@ -87,7 +87,7 @@ SCENARIO(a_queue_gives_each_job_to_one_worker, SIM_FEW_SEEDS)
     finish(q);
 }
 
-/* Due times are wall-clock times, so the clocks stay right. */
+/* Due times are wall-clock times, so no clock faults are injected. */
 static void make_trouble(struct queue_stage *q, bool moves)
 {
     struct nemesis *m = cluster_stage_nemesis_of(

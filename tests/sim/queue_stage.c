@@ -100,7 +100,8 @@ static void write_history(struct queue_stage *q, int32_t partition)
     }
 }
 
-/* Also creates the internal topic. -1: not known now. */
+/* Returns the coordinator, or -1 if none is known yet. The request also creates the internal
+ * topic. */
 static int find_coordinator(struct queue_stage *q, int8_t key_type)
 {
     struct bytes key = BYTES(QUEUE_GROUP);

@@ -41,9 +41,11 @@ struct queue_stage {
 void queue_stage_set(struct queue_stage *q);
 /* Starts the clients. `user` NULL: they do not log in. */
 void queue_stage_start(struct queue_stage *q, const char *user);
-/* After every event, if the ledger is to know the leaders' epochs and their counts of dropped jobs. */
+/* Call after every event, so that the ledger learns the leaders' epochs and their counts of dropped
+ * jobs. */
 void queue_stage_watch(struct queue_stage *q);
-/* NULL: all jobs are produced, and the group says that none is left. Otherwise why not, in the admin's arena. */
+/* Returns NULL if all jobs are produced and the group reports none left. Otherwise returns what is
+ * missing, allocated in the admin's arena. */
 const char *queue_stage_pending(struct queue_stage *q);
 /* When nothing is pending: reads the dead letters, and checks that every job is accounted for. */
 void queue_stage_check(struct queue_stage *q);

@@ -15,7 +15,7 @@
 enum {
     PORT = 9092,
     VERSION = 2,
-    RECORDS_MAX = 8, /* of one fetch, unless the broker rounds up to whole batches */
+    RECORDS_MAX = 8, /* records per fetch, unless the broker rounds up to whole batches */
     STEP_US = 50 * 1000,
     WAIT_MS = 500,
     ABANDON_PPM = 40 * 1000,
@@ -34,7 +34,7 @@ struct queue_worker {
     struct sim_random random;
     struct arena arena;
     int32_t session_epoch, fetch_epoch;
-    struct delivery held[2 * QUEUE_JOBS_MAX]; /* without those that it abandons */
+    struct delivery held[2 * QUEUE_JOBS_MAX]; /* excludes the jobs that the worker abandons */
     int32_t held_count;
     uint64_t fetch_sent_us, busy_until_us;
     bool stopping;

@@ -11,7 +11,7 @@
 
 enum {
     REPLICAS = 3,
-    PARTITIONS = 6, /* of each topic */
+    PARTITIONS = 6, /* partitions per topic */
     SECOND_US = 1000 * 1000,
     POLL_US = 100 * 1000,
     NOTICE_US = 4 * SECOND_US,
@@ -19,7 +19,7 @@ enum {
     REFRESH_US = 35 * SECOND_US,
     ABSENT_US_MAX = 12 * SECOND_US,
     SHORT_ABSENT_US_MAX = 2 * SECOND_US,
-    AWAKE_MS_MAX = 200, /* out of REFRESH_US */
+    AWAKE_MS_MAX = 200, /* how long replicas may be awake in each REFRESH_US */
     LATENCY_US = 5000,
     ROUNDS = 4,
 };
@@ -131,7 +131,7 @@ static void fill_disk(struct idle_cluster *c, int broker, uint64_t us)
 
     sim_disk_capacity_set(disk, sim_disk_used(disk));
     for (size_t i = 0; i < COUNT_OF(topics); i++) {
-        /* It may be refused. */
+        /* The broker may refuse this record. */
         (void)script_produce(c->client, script_leader(c->client, topics[i].name, 0),
                              &(struct script_batch){topics[i].name, 0, -1, 10000, 50});
     }
@@ -232,7 +232,8 @@ SCENARIO(idle_partitions_stay_quiesced_and_announced_while_a_node_is_down, SIM_F
     script_client_end(c.client);
 }
 
-/* A follower's last response is always older than this limit when the leader's clock stops. */
+/* The lag limit is so short that each follower's last response is already too old when the leader
+ * quiesces. */
 SCENARIO(idle_partitions_are_in_sync_with_any_lag_limit, SIM_FEW_SEEDS)
 {
     static const char *const settings[] = {"replica.lag.time.max.ms", "1", NULL};

@@ -36,7 +36,7 @@ struct place {
     struct config *config;
     struct node *node; /* NULL: down */
     struct metadata_change change;
-    int creating; /* the topic; -1: none */
+    int creating; /* the topic that is being created, or -1 */
 };
 
 struct world {

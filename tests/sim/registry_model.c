@@ -31,7 +31,7 @@ enum step { REST, REGISTER, SOFT_DELETE, HARD_DELETE, IMPORT_MODE, IMPORT, GET_B
 struct entry {
     struct bytes subject, text;
     enum field_type fields[FIELDS];
-    int shared; /* the index of its subject; -1 if it has its own */
+    int shared; /* the index of a shared subject; -1 if the schema has its own subject */
     bool is_temporary;
     bool may_be_gone;  /* its deletion has begun */
     bool follows_link; /* the cluster had a link before its registration */
@@ -407,7 +407,7 @@ static struct bytes get(const struct registry_model *m, int broker, struct bytes
     return rs.status == 200 ? rs.body : BYTES_NULL;
 }
 
-/* A gap would hide the versions after it, and so the acknowledged ones among them. */
+/* Also detects a gap in the versions, because a gap would hide later acknowledged versions. */
 static void verify_subject(const struct registry_model *m, int broker, int shared)
 {
     const int acked_count = m->acked_count;

@@ -17,7 +17,7 @@ struct registry_model;
 struct registry_model *registry_model_new(struct cluster_stage *s);
 /* The cluster has committed a link. */
 void registry_model_note_link(struct registry_model *m);
-/* The clients begin nothing new. */
+/* Stops the clients from starting new requests. */
 void registry_model_stop(struct registry_model *m);
 /* Runs the simulation until that many more schemas have been acknowledged. There must be no faults. */
 void registry_model_await(struct registry_model *m, int count);

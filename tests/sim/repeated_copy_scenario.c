@@ -44,7 +44,8 @@ static void run_rival(void *context, uint32_t number)
     }
 }
 
-/* At the command's request `r->starts_at`, it is killed or the rival runs. Returns false if it has fewer requests. */
+/* When the command reaches request `r->starts_at`, kills the command or runs its rival. Returns
+ * false if the command ends before that request. */
 static bool disturb(const struct command_pair *p, struct rival *r, const char *line, bool kills)
 {
     struct command how = p->how;
@@ -142,7 +143,7 @@ static void allow_on_jobs(const struct command_pair *p, const char *operations)
         pair_format(p, "acl add User:ANONYMOUS --topic jobs --operation %s" ON_TARGET, operations));
 }
 
-/* Returns the command that sends only the last of them. */
+/* Adds dead letters, and returns the command that redrives only the last one. */
 static const char *add_letters(const struct command_pair *p, int *count)
 {
     for (int i = 0; i < 4; i++, ++*count) {
@@ -167,7 +168,8 @@ static void race_with_only(struct scenario_run *run, const char *level)
         for (bool goes_on = true; goes_on; rival.starts_at++) {
             const char *only = add_letters(&p, &count);
 
-            /* The first run stands still while its rival runs, so the rival must not outwait its session. */
+            /* The first run is suspended while its rival runs, so the rival must time out before
+             * the first run's session expires. */
             rival.line = pair_format(&p, "%s --timeout 1", is_first ? REDRIVE : only);
             goes_on = disturb(&p, &rival, is_first ? only : REDRIVE, false);
             pair_run(&p, CLI_OK, REDRIVE);

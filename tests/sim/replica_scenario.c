@@ -13,12 +13,13 @@ enum {
     LAST_US_MAX = 3 * 1000 * 1000,
     HEAVY_BYTES = 24 << 10,
     BLACKOUTS = 4,
-    LIGHT_US_MAX = 2500 * 1000, /* between two power failures; may be too short for an election */
+    /* the longest time between two power failures; may be too short for an election */
+    LIGHT_US_MAX = 2500 * 1000,
     DEPOSED = 6,
     ELECTED_US = 1500 * 1000,
     SYNC_US_MAX = 500 * 1000,
     WRITES_MAX = 4,
-    FAR_US_MAX = 150 * 1000, /* one way */
+    FAR_US_MAX = 150 * 1000, /* the longest one-way network delay */
     RESTING_US = 20 * 1000 * 1000,
     APART_US_MAX = 50 * 1000,
     AT_ONCE_US = 150 * 1000,  /* shorter than an election timeout */

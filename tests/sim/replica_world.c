@@ -19,7 +19,7 @@ enum {
     VALUE_BYTES = 16,
     CLAIMS_MAX = 4096,
     READ_BYTES = 64 << 10,
-    TRIM_EVERY = 50, /* writes, on average */
+    TRIM_EVERY = 50, /* the average number of writes between trims */
     RETAIN_BYTES = 256 << 10,
     KEYS = 20,
     SEGMENT_BYTES = 64 << 10,
@@ -187,7 +187,7 @@ static void role_changed(void *context)
 
     sim_note(w->run->sim, "node %d: leader %d in epoch %d%s", n->number, now->leader, now->epoch,
              now->serving ? ", serves" : "");
-    n->claim_count = 0; /* their outcome is unknown */
+    n->claim_count = 0; /* the outcome of the uncommitted appends is unknown */
     n->trim = 0;
     if (!now->serving) {
         return;

@@ -74,7 +74,7 @@ struct replica_world {
     bool *promised;                     /* by offset: a leader reported it as committed */
     int64_t end;                        /* the end of the committed offsets */
     int64_t start;                      /* no leader may have a lower log start */
-    uint64_t served[REPLICA_NODES_MAX]; /* newest term in which each served */
+    uint64_t served[REPLICA_NODES_MAX]; /* the newest term in which each node served as leader */
     int64_t goal;
     bool seldom; /* write values only rarely */
     bool calm;   /* stop writing values */

@@ -18,7 +18,7 @@ enum {
     PORT = 9092,
     STEP_US = 50 * 1000,
     WAIT_US = 30 * 1000 * 1000,
-    CONNECTED_US = 1000 * 1000, /* every core has reached every node by then */
+    CONNECTED_US = 1000 * 1000, /* the time until every core is connected to every node */
     TIMEOUT_MS = 5000,
     PRODUCE_VERSION = 12, /* the last version with topic names */
     BROKER_RESOURCE = 4,
@@ -35,7 +35,7 @@ struct script_client {
     enum { IDLE, TO_CONNECT, TO_SEND, SENT, TO_DROP } state;
     const char *host;
     struct script_request request;
-    struct bytes response; /* null: there is none */
+    struct bytes response; /* null if there is no response */
     bool tries_once;
     uint32_t drops; /* the link's disconnect count when the call began */
 };

@@ -39,8 +39,8 @@ void script_sleep(const struct script_client *c, uint64_t us);
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response);
 
-/* The same with one attempt to connect, and at most SCRIPT_TRY_US in all. `broker` -1 fails at once. After false, the request may
- * still take effect. */
+/* Like script_call(), with one attempt to connect, and at most SCRIPT_TRY_US in all. `broker` -1
+ * fails at once. After false, the request may still take effect. */
 bool script_try(struct script_client *c, int broker, int16_t api, const void *request,
                 void *response);
 
@@ -49,7 +49,8 @@ struct script_request {
     struct bytes body;
     uint64_t wait_us;
 };
-/* The same with encoded messages, without headers. Returns null if there was no response. */
+/* Like script_try(), with encoded messages, without headers. Returns null if there was no
+ * response. */
 struct bytes script_try_bytes(struct script_client *c, int broker, struct script_request request);
 
 enum {
@@ -78,7 +79,7 @@ struct script_batch {
     const char *topic;
     int32_t partition;
     int16_t acks;
-    size_t value_bytes; /* of each record */
+    size_t value_bytes; /* the size of each record's value */
     int records;
 };
 struct script_ack {

@@ -8,7 +8,7 @@
 #include "schema/find_coordinator.h"
 #include "tests/sim/share_stage.h"
 
-/* Through the last node. `caller` NULL: the node itself. */
+/* Sends a request through the last node. If `caller` is NULL, the node itself is the caller. */
 static inline void stage_request(struct trio *t, const struct caller *caller, int16_t api,
                                  const void *in, void *out)
 {
@@ -72,7 +72,8 @@ static inline void stage_note_metrics(void *out, const struct share_metrics *m)
     }
 }
 
-/* Without a request, so the state is not loaded by it. The invariants of the core are checked too. */
+/* Reads the metrics directly, because a request would load the group's state. Also checks the
+ * core's invariants. */
 static inline struct share_metrics stage_metrics(struct trio *t, int32_t index)
 {
     struct partition *p = stage_enter_partition(t, index);

@@ -26,7 +26,7 @@ struct stage_call {
     size_t bytes;
     int count;
     int64_t *offsets;
-    int16_t delivery_count; /* of the first record */
+    int16_t delivery_count; /* the delivery count of the first record */
 };
 
 static inline void stage_run_ms(struct trio *t, int64_t ms)
@@ -107,7 +107,8 @@ struct stage_batch {
     const char *const *headers;
     enum codec codec;
     int64_t age_ms;
-    const struct init_producer_id_response *producer; /* of the transaction "t"; NULL: none */
+    /* the producer of the transaction "t"; NULL for no transaction */
+    const struct init_producer_id_response *producer;
 };
 
 static inline struct bytes stage_build(struct trio *t, struct stage_batch b)
@@ -230,7 +231,8 @@ static inline void stage_call_ended(struct share_call *call)
     share_call_end(call);
 }
 
-/* With a record limit and without a wait; change it before stage_begin(). */
+/* Returns a call that has a record limit and does not wait. The test may change the call before
+ * stage_begin(). */
 static inline struct stage_call *stage_call(struct trio *t, const char *member, int records_max)
 {
     struct stage_call *c = ARENA_NEW(t->arena, struct stage_call);
@@ -314,7 +316,7 @@ static inline void stage_settle(struct trio *t, const struct stage_call *fetch,
     CHECK_EQ(stage_do(t, c)->part.result.ack_error, KAFKA_NONE);
 }
 
-/* The fetch has exactly these offsets. */
+/* Checks that the fetch has exactly these offsets. */
 #define CHECK_ACQUIRED(fetch, ...)                       \
     do {                                                 \
         const struct stage_call *fetch_ = (fetch);       \

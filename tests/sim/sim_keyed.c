@@ -69,7 +69,8 @@ static void add_record(struct keyed_log *k, struct batch_builder *b, int produce
     remember(k, &r);
 }
 
-/* The producer that sends the next batch: its fields in `o`, and its next sequence. NULL: none. */
+/* Chooses the producer of the next batch, and sets its fields in `o`. Returns its next sequence
+ * number, or NULL for a batch without a producer. */
 static int32_t *choose_producer(struct keyed_log *k, struct batch_builder_options *o, int *producer)
 {
     struct sim_random *random = sim_random(k->host->sim);
@@ -321,7 +322,7 @@ static void read_from(struct looking *x, int64_t *at)
     plog_read_release(&r);
 }
 
-/* For each key its newest record before `end`, unless that was aborted, must have been found. */
+/* Checks that each key's newest record before `end` was found, unless that record was aborted. */
 static void check_newest(struct looking *x, int64_t start)
 {
     bool committed[KEYED_TRANSACTIONAL] = {false}; /* according to the producer's next marker */

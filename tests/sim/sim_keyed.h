@@ -24,11 +24,11 @@ struct keyed_log {
     struct keyed_record *records; /* by offset */
     int64_t count, cap, acked;
     int keys;
-    int32_t sequence; /* of the idempotent producer */
+    int32_t sequence; /* the idempotent producer's sequence number */
     int32_t sequences[KEYED_TRANSACTIONAL];
     bool transactions;       /* half of the batches are transactional */
     int64_t tombstones;      /* tombstones seen by the last check */
-    int64_t first_tombstone; /* its offset; INT64_MAX: none */
+    int64_t first_tombstone; /* the offset of the first tombstone, or INT64_MAX */
     struct compression *compression;
 };
 

@@ -9,11 +9,11 @@
 
 #define SITE_DATA "/data"
 
-enum { SITE_ALL = -1 /* in place of a broker */, SITE_TEXT_BYTES = 400 };
+enum { SITE_ALL = -1 /* pass this as the broker to mean all brokers */, SITE_TEXT_BYTES = 400 };
 
 struct site_options {
     int number;                  /* its addresses are 10.1.NUMBER.* */
-    int count;                   /* of nodes */
+    int count;                   /* the number of nodes */
     bool uses_seeds;             /* the others join the seed; otherwise all have a list of voters */
     const char *const *settings; /* name, value, ..., NULL */
     struct bucket *bucket;       /* borrowed; may be NULL */
@@ -25,15 +25,15 @@ struct site {
     struct cluster_stage stage; /* only the brokers and their addresses */
     struct script_client *client;
     int seed; /* with uses_seeds: the node that the others contact at startup; 0 at first */
-    const char *addresses;                  /* for -b */
+    const char *addresses;                  /* the value for the option -b */
     char refusal[SITE_TEXT_BYTES];          /* why a node last failed to start */
     uint64_t start_us[CLUSTER_BROKERS_MAX]; /* when a node that is down starts; UINT64_MAX: never */
     struct sim_event *tick;
 };
 
-/* All machines are off, and their disks are empty. */
+/* Creates a cluster whose machines are off and whose disks are empty. */
 struct site *site_new(struct scenario_run *run, const struct site_options *options);
-/* Switches it off for good. */
+/* Powers the cluster off and frees it. */
 void site_free(struct site *s);
 
 /* These three accept SITE_ALL, and nodes that are in that state already. */
@@ -44,5 +44,5 @@ void site_power_off(struct site *s, int broker);
 void site_power_cycle(struct site *s, int broker, uint64_t down_us);
 
 struct sim_disk *site_disk(const struct site *s, int broker);
-/* No packet passes between their brokers until sim_net_heal_all(). */
+/* No packet passes between the two clusters until sim_net_heal_all(). */
 void site_cut(const struct site *a, const struct site *b);

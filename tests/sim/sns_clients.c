@@ -30,12 +30,13 @@
 enum {
     MS_US = 1000,
     SECOND_US = 1000 * MS_US,
-    PATIENCE_US = 8 * SECOND_US, /* less than the broker's, so that it sees clients leave */
+    /* shorter than the broker's timeout, so that the broker sees clients disconnect */
+    PATIENCE_US = 8 * SECOND_US,
     RETRY_US = 200 * MS_US,
     PAUSE_US_MAX = 600 * MS_US,
     BATCH_MAX = 10,
     PUBLISH_BATCH_MAX = 4,
-    LAST_MESSAGES = 100, /* numbers that are kept for sns_clients_finish() */
+    LAST_MESSAGES = 100, /* message numbers reserved for sns_clients_finish() */
     BRIEF_MESSAGES_MAX = 6,
     MOVES = 2,
     TEXT_BYTES = 2048,
@@ -59,7 +60,7 @@ struct client {
     struct sns_clients *all;
     struct sqs_link link;
     int role;
-    void (*next)(struct client *c);      /* NULL: it has nothing to do */
+    void (*next)(struct client *c);      /* NULL while the client is idle */
     void (*succeeded)(struct client *c); /* NULL while no request is in progress */
     uint64_t wake_us;                    /* the time to start a request, or to give it up */
 
@@ -74,7 +75,7 @@ struct sns_clients {
     struct env_poller *poller;
     struct env_thread *thread;
     struct sim_random random;
-    struct arena arena; /* for one step */
+    struct arena arena; /* memory for one step */
     struct sns_model model;
     struct client clients[CLIENTS];
     bool has_level_5, is_sending_letters, is_set_up, is_finishing, is_stopping;
@@ -147,7 +148,7 @@ static void end_request(struct client *c)
     }
 }
 
-/* A NULL action is one of SNS. */
+/* Sends an SQS request, or an SNS request if `action` is NULL. */
 static void request(struct client *c, const char *action, struct bytes body,
                     void (*succeeded)(struct client *c))
 {
@@ -300,7 +301,8 @@ static void filter_changed(struct client *c)
     c->next = unsubscribe;
 }
 
-/* The new filter matches nothing, but the message that was published before it is still owed. */
+/* The new filter matches nothing, but the message that was published before it must still be
+ * delivered. */
 static void change_filter(struct client *c)
 {
     request(c, NULL,
@@ -576,7 +578,8 @@ void sns_clients_finish(struct sns_clients *all)
     }
 }
 
-/* Does the node lead the standard topic, and have state for more groups than that has subscriptions? */
+/* Does the node lead the standard topic, and have state for more groups than the topic has
+ * subscriptions? */
 static bool has_orphans(struct node *n)
 {
     const struct image *image = n == NULL ? NULL : node_core(n, 0)->image;

@@ -23,6 +23,7 @@ bool sns_clients_are_set_up(void *clients);
 /* Each publisher sends one more message, and no task is cancelled any more. Whatever was forwarded twice is ahead of these messages.
  * It may be called again. */
 void sns_clients_finish(struct sns_clients *all);
-/* NULL once all messages have arrived, the tasks have emptied their sources, and no broker has state of a removed subscription.
- * Otherwise what is missing, until the next call. */
+/* NULL once all messages have arrived, the tasks have emptied their sources, and no broker has
+ * state of a removed subscription. Otherwise a description of what is missing, valid until the next
+ * call. */
 const char *sns_clients_pending(struct sns_clients *all);

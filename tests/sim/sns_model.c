@@ -6,7 +6,7 @@
 
 #include "tests/sim/scenario.h"
 
-/* The standard topic has the message. */
+/* Records that the standard topic has the message, so its subscribers must receive it. */
 static void owe(struct sns_model *m, int number)
 {
     m->copies[SNS_MODEL_ALL][number].is_owed = true;

@@ -13,18 +13,18 @@ enum { SNS_MODEL_MESSAGES = 1024, SNS_MODEL_LETTERS = 30, SNS_MODEL_GROUPS = 3 }
 
 /* The queues that clients receive from. */
 enum sns_model_queue {
-    SNS_MODEL_ALL,           /* of the standard topic, like the next two */
+    SNS_MODEL_ALL,           /* this queue and the next two subscribe to the standard topic */
     SNS_MODEL_EVEN,          /* its filter passes the even numbers */
     SNS_MODEL_BRIEF,         /* it subscribes and unsubscribes again and again */
-    SNS_MODEL_ORDERED,       /* of the FIFO topic */
+    SNS_MODEL_ORDERED,       /* subscribes to the FIFO topic */
     SNS_MODEL_MOVED,         /* the destination of a move task */
-    SNS_MODEL_MOVED_ORDERED, /* the same for FIFO queues */
+    SNS_MODEL_MOVED_ORDERED, /* the destination of a move task between FIFO queues */
     SNS_MODEL_QUEUES
 };
 
 /* Initially zero. */
 struct sns_model {
-    int published; /* numbers that were used on the standard topic */
+    int published; /* how many messages were sent to the standard topic */
     int ordered;   /* messages that the FIFO topic has acknowledged */
     bool has_subscribe_begun;
     struct sns_model_copy {

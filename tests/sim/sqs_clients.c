@@ -21,7 +21,8 @@ enum {
     BATCH_MAX = 3,
     PARKED_MAX = 2,
     PARKED_SECONDS = 3600,
-    PATIENCE_US = 6 * SECOND_US, /* less than the broker's, so that it sees clients leave */
+    /* shorter than the broker's timeout, so that the broker sees clients disconnect */
+    PATIENCE_US = 6 * SECOND_US,
     RETRY_US = 200 * MS_US,
     SEND_PAUSE_US_MAX = 2 * SECOND_US,
     HANDLE_BYTES = 256,
@@ -46,7 +47,7 @@ struct client {
     void (*next)(struct client *c);
     /* NULL while no request is in progress. `response` is NULL unless the status is 200. */
     void (*ended)(struct client *c, const struct json_node *response);
-    uint64_t began_us, wake_us; /* the second is the time to start a request, or to give it up */
+    uint64_t began_us, wake_us; /* wake_us is when to start or abandon a request */
 
     int first, count; /* a producer's messages in progress */
     int seconds;      /* the visibility timeout in a consumer's request */
@@ -61,7 +62,7 @@ struct sqs_clients {
     struct env_poller *poller;
     struct env_thread *thread;
     struct sim_random random;
-    struct arena arena; /* for one step */
+    struct arena arena; /* memory for one step */
     struct sqs_model models[QUEUES];
     bool is_counted_empty[QUEUES];
     struct client clients[CLIENTS];
@@ -99,8 +100,8 @@ static bool is_refused(const struct client *c)
     return c->link.status == 400 || c->link.status == 404;
 }
 
-/* A server error and a throttled request are worth a retry. Only these errors are expected besides. A broker may see a new
- * feature level later than the one that created the queue. */
+/* Checks that the error is an expected one. Server errors and throttled requests are retried. A
+ * broker may also see a new feature level later than the broker that created the queue. */
 static void check_error(const struct client *c)
 {
     static const char *const expected[] = {"#RequestThrottled", "#ReceiptHandleIsInvalid",

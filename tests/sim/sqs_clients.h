@@ -20,7 +20,8 @@ void sqs_clients_free(struct sqs_clients *all);
 void sqs_clients_configure(struct cluster_stage *s, int broker);
 /* From now on producers do not pause, and consumers delete everything, also what they have hidden for an hour. */
 void sqs_clients_finish(struct sqs_clients *all);
-/* NULL once every message has ended and both queues have since been counted as empty. Otherwise what is missing, until the next call. */
+/* NULL once every message has ended and both queues have since been counted as empty. Otherwise a
+ * description of what is missing, valid until the next call. */
 const char *sqs_clients_pending(struct sqs_clients *all);
 /* Forgets that the queues were empty, so that they are counted again. */
 void sqs_clients_recount(struct sqs_clients *all);

@@ -19,7 +19,7 @@
 enum {
     SQS_MODEL_GROUPS = 2,
     SQS_MODEL_MESSAGES = 30 * SQS_MODEL_GROUPS, /* message n is in the group n % SQS_MODEL_GROUPS */
-    SQS_MODEL_RECEIPTS_MAX = 64,                /* of one message */
+    SQS_MODEL_RECEIPTS_MAX = 64,                /* receipts per message */
     SQS_MODEL_FAILING = 20,                     /* more than all consumers can hold */
     SQS_MODEL_ID_BYTES = 36,
 };
@@ -37,7 +37,7 @@ struct sqs_model_receipt {
 struct sqs_model_message {
     bool is_sent, is_acknowledged, is_delete_tried, is_dead;
     bool must_die, must_not_die;
-    uint64_t due_us, deleted_us; /* the second is the time of the first confirmation; 0: none */
+    uint64_t due_us, deleted_us; /* deleted_us is when a delete was first confirmed, or 0 */
     char id[SQS_MODEL_ID_BYTES + 1];
     struct sqs_model_receipt receipts[SQS_MODEL_RECEIPTS_MAX];
     int receipt_count;
@@ -47,10 +47,10 @@ struct sqs_model_message {
 struct sqs_model {
     const char *name;
     bool is_fifo;
-    int32_t receives_max; /* of the redrive policy; 0: there is none */
+    int32_t receives_max; /* the redrive policy's maxReceiveCount; 0 without a policy */
     struct sqs_model_message messages[SQS_MODEL_MESSAGES];
     struct sqs_model_receipt
-        unchecked; /* stands for the receipts for which a message has no room */
+        unchecked; /* a placeholder for receipts beyond SQS_MODEL_RECEIPTS_MAX */
 };
 
 /* One message of a response. */

@@ -19,7 +19,7 @@ enum {
 
 static const char *const settings[] = {"share.coordinator.state.topic.num.partitions", "2", NULL};
 
-/* The request may fail, or take effect unseen. */
+/* The request may fail, or take effect without a response. */
 static void add_partitions(struct script_client *admin, int broker, const char *queue)
 {
     struct create_partitions_request_topic topic = {
@@ -57,7 +57,7 @@ SCENARIO(sqs_queues_lose_nothing_and_keep_receipts_in_trouble, SIM_WITH_NET_ERRO
     struct sqs_clients *clients = sqs_clients_new(s, (int32_t)(run->seed % 3));
 
     sim_profile_set(run->sim, &drawn);
-    /* Visibility timeouts are wall-clock times, so the clocks stay right. */
+    /* Visibility timeouts are wall-clock times, so no clock faults are injected. */
     struct nemesis *m = cluster_stage_nemesis_of(s, NEMESIS_ALL & ~(1U << NEMESIS_WALL_JUMP),
                                                  GAP_US_MAX, LAST_US_MAX);
 

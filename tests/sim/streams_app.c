@@ -51,10 +51,11 @@ struct member {
     struct arena arena;
     int index, incarnation;
     bool is_static, knows_coordinator, is_leaving, stopping;
-    bool lost_response; /* since its last successful heartbeat */
+    bool lost_response; /* a response was lost since the last successful heartbeat */
     bool has_status, omits_report;
     int32_t epoch;
-    struct tasks assigned, held;         /* by the last response; and with those not yet given up */
+    /* `assigned` is from the last response; `held` adds the tasks that are not yet revoked */
+    struct tasks assigned, held;
     uint64_t next_us, sent_us, heard_us; /* heard_us: when the last successful heartbeat was sent */
 };
 

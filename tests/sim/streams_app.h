@@ -14,8 +14,9 @@
 
 #include "tests/sim/scenario.h"
 
-#define STREAMS_APP_GROUP  "wordcount"
-#define STREAMS_APP_SOURCE "lines" /* the caller creates it; the broker creates the others */
+#define STREAMS_APP_GROUP "wordcount"
+/* the caller creates this topic; the broker creates the internal ones */
+#define STREAMS_APP_SOURCE "lines"
 
 enum { STREAMS_APP_PARTITIONS = 5 };
 
@@ -30,7 +31,7 @@ struct streams_app_options {
     struct sim *sim;
     uint64_t seed;
     int server_count;
-    int16_t replicas;   /* of the internal topics */
+    int16_t replicas;   /* the replication factor of the internal topics */
     int64_t session_ms; /* group.streams.session.timeout.ms */
     const char *user;   /* NULL: no login */
 };

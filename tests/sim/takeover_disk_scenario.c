@@ -162,7 +162,8 @@ static bool is_repaired_or_rebuilt(void *context)
            (stats.mended_ranges > 0 || g->config.replica_id != c->id);
 }
 
-/* Afterwards these values are in segment files alone. Returns as takeover_wait_whole(). */
+/* Afterwards the values exist only in segment files. Returns the result of
+ * takeover_wait_whole(). */
 static int write_to_segments(struct cluster_stage *s, int32_t values,
                              int followers[CLUSTER_BROKERS_MAX])
 {
@@ -216,7 +217,8 @@ SCENARIO(a_corrupt_replica_that_led_alone_is_repaired, SIM_FEW_SEEDS)
     lose_data_on_one(run, true);
 }
 
-/* As leader it would start its log after the gap, and the other replica would delete the only copy. */
+/* As leader, the damaged replica would start its log after the gap, and the other replica would
+ * delete the only copy. */
 SCENARIO(a_replica_that_led_alone_does_not_restart_without_a_segment, SIM_FEW_SEEDS)
 {
     struct cluster_stage s;

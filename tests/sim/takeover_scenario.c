@@ -12,7 +12,7 @@
 enum {
     PAUSE_US_MAX = 900 * 1000,
     QUIESCED_US = 4 * 1000 * 1000,
-    FAILOVER_US = 8 * 1000 * 1000, /* a controller's failover included */
+    FAILOVER_US = 8 * 1000 * 1000, /* includes the time for a controller failover */
     HANG_US = 30 * 1000 * 1000,
     ROUNDS = 2,
     RACES = 8,
@@ -211,7 +211,8 @@ static bool logs_end_in_one_term(void *groups)
     return plog_bound_last(g[0]->log).term == plog_bound_last(g[1]->log).term;
 }
 
-/* It has an entry of the takeover's term, so the controller would grant its request. */
+/* The lagging replica has an entry of the takeover's term, so the controller would grant its
+ * request. */
 SCENARIO(a_replica_that_is_catching_up_never_takes_over, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = pair_stage(run, 3);
@@ -250,7 +251,7 @@ SCENARIO(a_replica_that_has_lost_its_files_never_takes_over, SIM_FEW_SEEDS)
     cluster_stage_check(&s);
     int intact = takeover_wait_whole(&s, followers), damaged = followers[0];
 
-    takeover_power_off(&s, intact); /* with it goes the majority that could grant a takeover */
+    takeover_power_off(&s, intact); /* without this node, no majority can grant a takeover */
     node_stop_begin(s.brokers[damaged].node);
     takeover_power_off(&s, 3 - intact - damaged);
     cluster_stage_stop_end(&s, damaged);

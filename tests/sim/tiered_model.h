@@ -24,13 +24,15 @@ struct tiered_model {
     int32_t partition_count;
     bool expires; /* retention may delete acknowledged records */
 
-    int32_t serial; /* of the last record that was sent */
+    int32_t serial; /* the serial number of the last record sent */
     struct tiered_partition {
-        int32_t serials[TIERED_OFFSETS_MAX]; /* of the acknowledged records, by offset; 0: none */
+        /* serial numbers of the acknowledged records, by offset; 0 for none */
+        int32_t serials[TIERED_OFFSETS_MAX];
         int64_t acked_end;
-        int64_t trim_sent, trim_acked; /* the highest offsets */
+        /* the highest trim offsets that were sent and acknowledged */
+        int64_t trim_sent, trim_acked;
         int64_t read_at;
-        int64_t restored_end; /* objects before it count even without a manifest */
+        int64_t restored_end; /* objects below this offset are valid even without a manifest */
     } partitions[TIERED_PARTITIONS_MAX];
 };
 
@@ -47,7 +49,7 @@ enum kafka_error tiered_delete(struct tiered_model *m);
 /* Writes, reads and sometimes trims, and then calls tiered_check_bucket(). Any node may be down. */
 void tiered_act(struct tiered_model *m);
 
-/* The bucket has everything that any replica has deleted locally, and was not trimmed. */
+/* Checks that the bucket has every untrimmed record that a replica has deleted locally. */
 void tiered_check_bucket(const struct tiered_model *m);
 /* Reads the whole partition from its leader. */
 void tiered_check_records(struct tiered_model *m, int32_t partition);

@@ -348,7 +348,7 @@ SCENARIO(tiering_lost_disk_and_list_continue_after_the_objects, SIM_FEW_SEEDS)
     end(s);
 }
 
-/* Such a partition cannot be told from one that has lost its disk and its list. */
+/* A new partition cannot be distinguished from one that has lost its disk and its list. */
 SCENARIO(tiering_new_partition_takes_records_while_the_store_is_down, SIM_FEW_SEEDS)
 {
     struct stage *s =

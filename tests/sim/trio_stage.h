@@ -26,7 +26,9 @@ struct trio {
     /* Returns the object store of a node that starts; may be NULL. */
     const struct object_backend *(*object_backend)(struct trio *t);
     struct trio
-        *beside; /* a started cluster in whose world this one runs, at 10.0.1.x; free it later */
+        /* a running cluster whose simulation this one shares, at 10.0.1.x; free that cluster
+         * last */
+        *beside;
 
     struct sim *sim;
     struct node_voter voters[TRIO_NODES];

@@ -41,7 +41,7 @@ static enum kafka_error revoke(struct trio *t, const struct caller *caller, stru
     return out.error_code;
 }
 
-/* 0: no such part of the request. */
+/* An argument of 0 leaves that part out of the request. */
 static void alter_credentials(struct trio *t, const char *user, int8_t removed, int8_t stored)
 {
     struct alter_user_scram_credentials_request_deletion deletion = {.name = bytes_of(user),
@@ -101,7 +101,7 @@ TEST(access_keys_go_with_the_last_credential_of_their_user)
     alter_credentials(&t, "bob", 0, SHA_256);
     CHECK_EQ(create(&t, NULL, "bob", key_id(&t, 1), SECRET), KAFKA_NONE);
     CHECK_EQ(create(&t, NULL, "cy", key_id(&t, 2), SECRET), KAFKA_NONE);
-    alter_credentials(&t, "cy", SHA_256, 0); /* fails: there is none */
+    alter_credentials(&t, "cy", SHA_256, 0); /* fails, because the user has no such credential */
     alter_credentials(&t, "bob", SHA_256, SHA_512);
     alter_credentials(&t, "bob", 0, SHA_256);
     alter_credentials(&t, "bob", SHA_512, 0);

@@ -33,9 +33,9 @@ TEST(clients_are_sent_away_for_as_long_as_others_serve)
     engine_run(&e, A_WHILE_US);
     CHECK(client_replies(&waits) == 0 && waits.closed);
 
-    engine_run(
-        &e, 2 * (uint64_t)
-                    ADMISSION_US); /* it keeps waiting while the others have a cluster without it */
+    engine_run(&e, 2 * (uint64_t)
+                       /* the node keeps waiting while the others form a cluster without it */
+                       ADMISSION_US);
     struct client late = client_connect(&e);
     client_send(&late, engine_later(&e, 2));
     engine_run(&e, A_WHILE_US);

@@ -221,7 +221,8 @@ TEST(audit_topic_cannot_be_made_to_lose_records)
     CHECK_EQ(configure(&t, "leader.replication.throttled.replicas", BYTES("*")), KAFKA_NONE);
 
     trio_stop(&t, 0);
-    trio_set(t.at[0].config, "weir.audit.enable", "auto"); /* stays on, because the topic exists */
+    /* auditing stays on, because the topic exists */
+    trio_set(t.at[0].config, "weir.audit.enable", "auto");
     trio_up(&t, 0);
     CHECK(node_core(t.at[0].node, 0)->audit != NULL);
     CHECK_EQ(delete_topic(&t), KAFKA_POLICY_VIOLATION);
@@ -331,7 +332,7 @@ static int32_t stored_count(const struct trio *t)
     return image_record_count(trio_image(t, 0), RECORDS_AUDIT);
 }
 
-/* The trail is on, but a client's topic has its name, so nothing can be written. */
+/* The trail is on, but a client's topic has the audit topic's name, so nothing can be written. */
 static void start_without_topic(struct trio *t)
 {
     struct create_topics_request_topic topic = {

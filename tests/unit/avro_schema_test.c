@@ -398,7 +398,7 @@ TEST(avro_parsing_and_printing_report_a_lack_of_memory)
     source.text = bytes_of(json_of(
         arena, RECORD("a.R", FIELD("f", "['Id'," ENUM("E", "'A'") "],'aliases':['g']") "," FIELD(
                                  "h", "'float','default':'1'"))));
-    /* Every allocation gets its turn to be the first that does not fit. */
+    /* Grow the arena step by step, so that each allocation fails once. */
     for (size_t room = 0; e == ERR_NOMEM; room += 16) {
         init_small_arena(&small, room);
         e = avro_format.parse(&small, &source, &s);

@@ -183,7 +183,8 @@ TEST(a_damaged_old_message_is_refused_and_a_cut_one_is_incomplete)
     CHECK_ERR(convert(&c), ERR_AGAIN);
     wrap(&c, (struct old_message){.magic = 1}, 3, 3);
     CHECK_ERR(convert(&c), ERR_MALFORMED);
-    wrap(&c, (struct old_message){.magic = 1}, 0, 500); /* it would begin before offset 0 */
+    /* the first message would be before offset 0 */
+    wrap(&c, (struct old_message){.magic = 1}, 0, 500);
     CHECK_ERR(convert(&c), ERR_MALFORMED);
     wrap(&c, (struct old_message){.magic = 1, .attributes = BATCH_CODEC_MASK}, 0, 1);
     CHECK_ERR(convert(&c), ERR_MALFORMED);

@@ -38,7 +38,7 @@ static struct place place_new(void)
 {
     struct place p = {.sim = sim_new(1, NULL)};
 
-    log_level_set(LOG_OFF); /* a damaged file is what this is about */
+    log_level_set(LOG_OFF); /* these tests damage the file on purpose */
     p.machine = sim_node_add(p.sim, "10.0.0.1");
     CHECK_OK(config_new(&p.config));
     CHECK_OK(config_set(p.config, BYTES("listeners"), BYTES("PLAINTEXT://10.0.0.1:9092"),

@@ -136,7 +136,7 @@ TEST(a_listener_never_gets_less_protection_than_its_settings_name)
 TEST(nodes_are_accepted_only_on_the_listeners_that_kafka_uses_between_nodes)
 {
     static const char *const cases[][3] = {
-        /* settings, a listener for nodes, one that is not */
+        /* Each row has the settings, a listener for nodes, and a listener that is not for nodes. */
         {"listeners=SSL://:1,PLAINTEXT://:2", "PLAINTEXT", "SSL"},
         {"listeners=PLAINTEXT://:1,SSL://:2\nsecurity.inter.broker.protocol=SSL", "SSL",
          "PLAINTEXT"},

@@ -41,7 +41,7 @@ static int use(struct client *c, uint64_t cores, int count)
     return core;
 }
 
-/* It lasts for one window, or longer if the core sleeps. */
+/* The load lasts for one window, or longer if the core sleeps. */
 static void set_load(struct engine *e, int core, uint64_t percent)
 {
     struct core_load *l = &node_core(e->node, core)->connections->load;

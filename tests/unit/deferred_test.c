@@ -226,7 +226,7 @@ TEST(old_journal_files_that_cannot_be_removed_later_keep_the_new_ones)
     work_end(h, sim);
 }
 
-/* The same lack of inodes while the broker runs: the first files of new logs leave some for the journal. */
+/* Inodes run short while the broker runs. New logs must leave some for the journal. */
 TEST(new_logs_do_not_take_the_last_inodes)
 {
     struct sim *sim;

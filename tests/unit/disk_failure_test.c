@@ -373,7 +373,7 @@ TEST(what_failed_before_a_process_died_does_not_cost_the_next_one_its_logs)
     CHECK_SAYS(hits >= 20, "%d", hits);
 }
 
-/* False: there were fewer such operations. */
+/* Returns false if startup ended before it reached the faulty operation. */
 static bool start_with_fault(const struct sim_disk_fault *f, bool final)
 {
     struct sim_profile profile = work_forgetful();

@@ -120,7 +120,8 @@ static void wait_for(atomic_bool *flag)
     CHECK(*flag);
 }
 
-/* A job runs in place only when the lane's helper sleeps, so this gives it time. */
+/* A job runs in place only when the lane's helper sleeps, so this function gives the helper time to
+ * fall asleep. */
 static bool submit_slowly(struct actor *a, void (*run)(struct env_job *job))
 {
     if (a->done == a->submitted) {

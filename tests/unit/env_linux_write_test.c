@@ -18,7 +18,8 @@ struct files {
     struct err_kept outcomes[FILES];
 };
 
-/* Direct files without names. Each is to get two blocks of its own number. */
+/* Opens unnamed files for direct I/O, and prepares two blocks for each, filled with the file's
+ * number. */
 static void files_open(struct files *f)
 {
     *f = (struct files){.memory = mem_pages((size_t)(FILES + 1) * WRITE_BYTES)};
@@ -74,7 +75,7 @@ TEST(writes_and_syncs_of_many_files_all_arrive)
     files_close(&f);
 }
 
-/* The kernel writes a part of the one that crosses the limit, and fails the one beyond it. */
+/* The kernel shortens the write that crosses the limit, and fails the write beyond it. */
 TEST(a_write_that_fails_or_is_cut_short_fails_alone)
 {
     struct files f;
@@ -98,7 +99,7 @@ TEST(a_write_that_fails_or_is_cut_short_fails_alone)
     files_close(&f);
 }
 
-/* The kernel accepts nothing from the pipe on. */
+/* The kernel rejects the sync of the pipe, and all later ones in the same submission. */
 TEST(a_sync_that_fails_does_not_hide_the_later_ones)
 {
     struct files f;

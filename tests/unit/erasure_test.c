@@ -58,7 +58,7 @@ static void delete_log(struct storage_host *h, int log)
 {
     plog_delete(h->logs[log].log);
     h->logs[log].log = NULL;
-    h->logs[log].damaged = true; /* its model is not compared any more */
+    h->logs[log].damaged = true; /* disables the host's model for this log */
 }
 
 static void check_kept_after_power_loss(struct storage_host *h, struct sim *sim)

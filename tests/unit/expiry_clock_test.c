@@ -5,7 +5,8 @@
 
 static const int64_t start_ms = 1750000000000, week_ms = 7LL * 24 * 3600 * 1000;
 
-/* `ms` after the start, with a wall clock that is off by `error_ms`. The result is relative to the right time. */
+/* Reads the clock `ms` after the start, with a wall clock that is off by `error_ms`. The result is
+ * relative to the right time. */
 static struct expiry_time read_at(struct expiry_clock *c, int64_t ms, int64_t error_ms)
 {
     struct expiry_time t = expiry_clock_read(c, (uint64_t)ms * 1000, start_ms + ms + error_ms);

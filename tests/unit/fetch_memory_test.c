@@ -69,7 +69,7 @@ TEST(stalled_connections_with_records_are_closed_when_fetches_wait_for_memory)
     engine_stop(&e);
 }
 
-/* What the connection's next request is told. */
+/* Returns whether the connection's next request is marked as draining quickly. */
 static bool drains_quickly(struct engine *e, struct client *c)
 {
     int at = engine_seen()->held_count;

@@ -18,7 +18,7 @@ static bool turn_with_append(struct storage_host *h, int records, uint64_t now_u
     return s->journal.busy;
 }
 
-/* A store whose last group had so many appends. */
+/* Returns a store whose last journal group had `appends` appends. */
 static struct storage_host *after_a_group_of(int appends)
 {
     struct sim *sim = sim_new(1, NULL);

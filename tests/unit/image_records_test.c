@@ -33,7 +33,7 @@ static void put_credential(struct metadata_writer *w, struct bytes name, int8_t 
                                                                  .iterations = 4096});
 }
 
-/* A negative value removes it. */
+/* A negative value removes the quota. */
 static void put_quota(struct metadata_writer *w, struct bytes user, double value)
 {
     struct client_quota_record_entity entity = {.entity_type = BYTES("user"), .entity_name = user};

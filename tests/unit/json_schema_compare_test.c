@@ -15,7 +15,8 @@ static struct schema_comparison compared(struct arena *arena, const char *writer
     return c;
 }
 
-/* The kinds, separated by spaces, and the path of the last. Empty if the schemas are compatible. */
+/* Checks the kinds of the findings, separated by spaces, and the path of the last one. Compatible
+ * schemas have no findings. */
 static void check_findings(struct arena *arena, const char *writer, const char *reader,
                            bool is_lenient, const char *expected)
 {

@@ -224,7 +224,7 @@ TEST(json_numbers_are_converted_only_if_they_fit)
     CHECK(!json_tree_to_u64(parsed(arena, "-1"), &u));
     CHECK(json_tree_to_double(parsed(arena, "-0.0125e1")) == -0.125);
     CHECK(isinf(json_tree_to_double(parsed(arena, "1e400"))));
-    /* Exactly between two doubles, but for the last of 900 digits. */
+    /* Only the last of the 900 digits keeps this number from being exactly between two doubles. */
     CHECK(json_number_to_double(arena_format(arena, "9007199254740993.%0900d", 1)) ==
           9007199254740994.0);
 }

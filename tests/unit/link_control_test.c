@@ -312,7 +312,7 @@ static void create_many(struct trio *t, int count)
 
 TEST(link_fails_over_many_topics_at_once_and_survives_a_restart)
 {
-    enum { TOPICS = 500 }; /* two rounds create them */
+    enum { TOPICS = 500 }; /* creating this many mirrors takes two rounds */
     struct link_stage s;
     struct trio *t = &s.target;
     struct delete_link_request deletion = {.name = LINK};

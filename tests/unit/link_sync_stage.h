@@ -16,10 +16,10 @@ struct stage {
     struct outbound *client;
     struct caller owner;
     int32_t source_broker;
-    int64_t end; /* of the mirror */
+    int64_t end; /* the mirror's end offset */
     bool is_dry_run, is_final, is_done;
     bool is_new_link; /* the run is for another link to the same source */
-    /* Of the last run. */
+    /* The results of the last run. */
     struct bytes failure, notes;
     int64_t count;
 };

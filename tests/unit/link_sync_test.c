@@ -599,7 +599,7 @@ static void add_cluster_acl(struct trio *t, const char *principal, const char *h
                                                      .permission_type = (int8_t)permission});
 }
 
-/* `principal` NULL: of all. */
+/* If `principal` is NULL, deletes the ACLs of all principals. */
 static void delete_acls(struct trio *t, const char *principal)
 {
     struct delete_acls_request_filter filter = {
@@ -744,7 +744,7 @@ TEST(link_sync_says_which_rights_and_features_are_missing)
     stage_free(s);
 }
 
-/* Of the default client id of a user. A rate of 0 removes the quota. */
+/* Sets the quota for the default client id of a user. A rate of 0 removes the quota. */
 static void set_quota(struct trio *t, const char *user, double rate)
 {
     struct alter_client_quotas_request_entity entity[] = {

@@ -45,6 +45,6 @@ TEST(list_transactions_reports_a_loading_coordinator_instead_of_a_partial_list)
     }
     CHECK_EQ(out.error_code, KAFKA_NONE);
     CHECK_EQ(out.transaction_states.len, 1);
-    CHECK(calls > 1); /* the first call met the load */
+    CHECK(calls > 1); /* the first call arrived while the coordinator was loading */
     trio_free(&t);
 }

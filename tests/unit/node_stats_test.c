@@ -44,7 +44,8 @@ TEST(node_stats_adds_up_the_cores_of_this_node_or_another)
     trio_free(&t);
 }
 
-/* Finds NodeStats only at the second attempt. So the node rejects the call like an older node, and then serves PEER_STATS. */
+/* This counter makes the lookup of NodeStats fail the first time. The node thus rejects the call
+ * like an older node, and then serves PEER_STATS. */
 static int lookups;
 
 static const struct dispatch_row *find_every_second_time(int16_t key)

@@ -215,7 +215,7 @@ TEST(a_real_directory_is_a_store_and_keeps_no_empty_folders)
           strstr(call->request.why, "STORE/file") != NULL);
     CHECK_CALL(call_run(f, delete_of(&file, 1)), OK);
 
-    CHECK_OK(env_rmdir(env, store)); /* and now it must not pass for an empty store */
+    CHECK_OK(env_rmdir(env, store)); /* a missing directory must not look like an empty store */
     CHECK_CALL(call_run(f, get_of(f, "a", 0, 1)), ERR_USAGE);
     CHECK_CALL(call_run(f, list_of("a/")), ERR_USAGE);
     CHECK_CALL(call_run(f, put_of(f, "a/b", file)), ERR_USAGE);

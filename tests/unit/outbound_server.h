@@ -152,7 +152,7 @@ static inline bool server_step(void *context)
     return true;
 }
 
-/* The fields before `arena` are set. */
+/* The caller must set the fields before `arena` first. */
 static inline void server_start(struct server *s, struct sim *sim)
 {
     struct env_endpoint at = {.port = SERVER_PORT};

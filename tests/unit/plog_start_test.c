@@ -22,7 +22,7 @@ static struct storage_host *host_or_die(struct sim **sim)
 
     CHECK_OK(storage_start(h, 1));
     h->logs[LOG].log->chunk_bytes =
-        CHUNK_BYTES_MIN; /* entries_of() needs everything in one chunk */
+        CHUNK_BYTES_MIN; /* entries_of() reads one chunk, so the whole log must fit in it */
     for (int i = 0; i < RECORDS; i++) {
         append(h);
     }

@@ -4,7 +4,7 @@
 #include "base/base64.h"
 
 static const char descriptor_schema[] = "import public 'google/protobuf/descriptor.proto';";
-static const char descriptor_index[] = "\x02\x02"; /* of FileDescriptorProto in that file */
+static const char descriptor_index[] = "\x02\x02"; /* the message index of FileDescriptorProto */
 
 /* A descriptor in base64, from JSON in which ' stands for ". */
 static const char *descriptor_of(struct arena *arena, const char *quoted)

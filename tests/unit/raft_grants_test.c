@@ -18,7 +18,7 @@ struct totals {
 
 struct member {
     struct host *host;
-    struct takeover_request request; /* the last one that it sent */
+    struct takeover_request request; /* the replica's latest request */
     uint32_t order;                  /* the term of the last grant that it saw */
     uint32_t tie_break_term;
     bool is_old, is_cut_off, disk_hangs;
@@ -30,7 +30,7 @@ struct history {
     struct host_store store;
     struct member members[REPLICAS];
     int count;
-    int split_odds, takeover_odds; /* one in so many */
+    int split_odds, takeover_odds; /* each event has a chance of one in this number */
     struct host_message *messages[MESSAGES_MAX];
     int message_count;
     struct image_takeover grant;

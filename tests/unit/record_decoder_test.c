@@ -32,7 +32,7 @@ struct fixture {
     struct record_decoder *decoder;
 };
 
-/* Every GUID and every subject is the Protobuf schema. */
+/* A fake lookup that returns the Protobuf schema for every GUID and subject. */
 static enum err find(struct schema_lookup *lookup, const struct schema_name *name,
                      struct bytes usual_subject, struct cached_schema *out)
 {

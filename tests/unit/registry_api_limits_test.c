@@ -188,7 +188,7 @@ TEST(a_schema_and_the_store_have_size_limits)
 
     f->request.schema_bytes_max = 40;
     DOES(f, post, SCHEMA("{~type~:                                        ~int~}"));
-    /* This one grows when it is printed. */
+    /* This schema grows when it is printed. */
     FAILS(f, post, WITH("message M{optional int32 a=1;enum E{A=0;}}", "'schemaType':'PROTOBUF'"),
           42209, "allows 40");
     FAILS(f, post, TEXT(f, SCHEMA("%05000000d"), 0), 42209, "too large");

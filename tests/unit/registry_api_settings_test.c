@@ -29,8 +29,10 @@ TEST(each_level_checks_its_directions_and_versions)
     const char *const histories[][3] = {
         {SCHEMA(A_OR_NOT), SCHEMA(A), SCHEMA(AB)},         /* adds a required field */
         {SCHEMA(A_OR_NOT), SCHEMA(A), SCHEMA(RECORD(""))}, /* removes one */
-        {SCHEMA(RECORD("")), SCHEMA(A_OR_NOT), SCHEMA(A)}, /* cannot read the first */
-        {SCHEMA(A), SCHEMA(A_OR_NOT), SCHEMA(RECORD(""))}, /* the first cannot read it */
+        /* the last schema cannot read the first */
+        {SCHEMA(RECORD("")), SCHEMA(A_OR_NOT), SCHEMA(A)},
+        /* the first schema cannot read the last */
+        {SCHEMA(A), SCHEMA(A_OR_NOT), SCHEMA(RECORD(""))},
     };
     const struct {
         const char *level, *verdicts;

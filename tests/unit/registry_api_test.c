@@ -338,7 +338,7 @@ TEST(contexts_have_their_own_subjects_and_ids)
           "'subject':':.c:address'");
     FAILS(f, "GET /schemas/ids/2", "", 40403, "");
 
-    /* A subject without a context finds its namesakes. */
+    /* A subject without a context matches subjects of the same name in other contexts. */
     GIVES(f, "GET /schemas/ids/1?subject=address", "", "Address");
     CHECK_EQ(f->place, REGISTRY_ON_CONTROLLER);
     GIVES(f, "GET /subjects/t/versions/1", "", "':.c:t'");

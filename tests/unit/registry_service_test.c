@@ -403,7 +403,8 @@ TEST(a_small_memory_limit_bounds_a_registry_response)
     EXPECT(&t, on_core_0, 200, "\"s0\"");
     sim_run_for(t.sim, SECOND_US);
     CHECK(on_core_1->ended && on_core_1->x.status == 200);
-    for (int round = 0; round < 15; round++) { /* a shutdown ends it at any point */
+    /* a shutdown may interrupt the request at any point */
+    for (int round = 0; round < 15; round++) {
         struct ask *a = get(&t, 0, "GET /schemas?limit=10");
 
         sim_run_for(t.sim, (uint64_t)1 << round);

@@ -186,7 +186,7 @@ static void describe_listing(struct remote_stage *s, int64_t timestamp, struct b
                             timestamp, out.offset, out.timestamp, out.leader_epoch));
 }
 
-/* Asks the same questions for the same seed. */
+/* Sends the same requests for the same seed. */
 static struct bytes describe(struct remote_stage *s, uint64_t seed)
 {
     struct sim_random random = sim_random_of(seed, 1);

@@ -329,7 +329,8 @@ TEST(remote_share_group_starts_at_a_time_in_the_object_store)
     remote_free(s);
 }
 
-/* Appends an empty batch of ten offsets, as a log does that catches up with its objects. */
+/* Appends an empty batch that spans ten offsets. A log writes such a batch to skip to the end of
+ * its uploaded objects. */
 static void append_gap(struct remote_stage *s)
 {
     uint8_t batch[BATCH_HEADER_BYTES];
@@ -383,9 +384,9 @@ TEST(remote_gap_is_refused_when_a_local_read_ends)
 
         CHECK(partition_read_start(p, &r) && r.read.err == OK && r.read.range_count == 1);
         if (is_overtaken) {
-            r.offset = r.read.offset = 90; /* it has skipped offsets that are remote by now */
+            r.offset = r.read.offset = 90; /* the read has skipped offsets that are now remote */
         } else {
-            r.read.next_offset = 110; /* it has skipped offsets after its last batch */
+            r.read.next_offset = 110; /* the read has skipped offsets after its last batch */
         }
         r.read.done(&r.read);
         CHECK(is_read && r.read.err == ERR_LIMIT && r.read.next_offset == r.offset);

@@ -24,7 +24,7 @@ enum {
 struct remote_stage {
     struct trio trio;
     struct bucket *bucket;
-    struct bytes topic; /* whose partition remote_enter() finds; normally JOBS */
+    struct bytes topic; /* the topic that remote_enter() uses; normally JOBS */
     struct partition_observer observer;
     struct remote_summary objects[REMOTE_OBJECTS_MAX];
     size_t object_count;

@@ -18,7 +18,7 @@ static struct storage_host *host_of(struct sim **sim)
     return h;
 }
 
-/* One record each; three fit into a segment. */
+/* Appends batches of one record. Three batches fit in a segment. */
 static void append(struct storage_host *h, int count, int64_t timestamp)
 {
     for (int i = 0; i < count; i++) {
@@ -165,7 +165,8 @@ TEST(a_restart_does_not_make_a_log_young_again_and_time_switched_off_counts)
             CHECK_OK(storage_start(h, 1));
         }
         for (int i = 0; i < crashes; i++) {
-            sim_node_wall_jump(h->node, 4LL * DAY_MS / crashes); /* while it is off */
+            /* the clock advances while the node is off */
+            sim_node_wall_jump(h->node, 4LL * DAY_MS / crashes);
             CHECK_OK(storage_crash_and_restart(h, 1, true));
             CHECK_EQ(retain(h, 7LL * DAY_MS, -1), 0);
         }

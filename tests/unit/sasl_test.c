@@ -109,7 +109,8 @@ TEST(the_final_scram_message_must_repeat_the_header)
 {
     static const struct {
         const char *header, *repeated;
-        enum err expected; /* ERR_USAGE: it passes, and only the proof is wrong */
+        /* ERR_USAGE means that the message is well-formed, and only the proof is wrong */
+        enum err expected;
     } cases[] = {{"n,,", "y,,", ERR_MALFORMED},         {"n,,", "n,a=user,", ERR_MALFORMED},
                  {"n,,", "n,,more", ERR_MALFORMED},     {"n,a=user,", "n,a=admin,", ERR_MALFORMED},
                  {"n,a=user,", "n,a=user,", ERR_USAGE}, {"n,a=user,", "n,,", ERR_USAGE}};

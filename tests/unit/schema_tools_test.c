@@ -83,7 +83,7 @@ static int check_diff(struct arena *arena, struct bytes a, struct bytes b)
 
 TEST(schema_tools_the_difference_of_all_short_texts_is_a_shortest_one)
 {
-    enum { TEXTS = 121 }; /* all with up to four lines */
+    enum { TEXTS = 121 }; /* the number of texts with up to four lines */
 
     for (int i = 0; i < TEXTS * TEXTS; i++) {
         struct bytes a = text_of(arena, i / TEXTS), b = text_of(arena, i % TEXTS);

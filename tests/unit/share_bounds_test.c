@@ -19,7 +19,8 @@ static const struct share_leader *leader(struct trio *t)
     return l;
 }
 
-/* Ends every other record in this way, so that each becomes a span of its own, and accepts the rest. */
+/* Acknowledges every second record with the given type, so that each becomes its own span, and
+ * accepts the others. */
 static void scatter(struct trio *t, enum share_ack_type type)
 {
     int8_t types[BATCH];
@@ -41,7 +42,8 @@ static void scatter(struct trio *t, enum share_ack_type type)
     }
 }
 
-/* Removed in one save, 25 times as many spans would exceed DURABLE_MAP_UNSENT_BYTES_MAX, and do so again after each reload. */
+/* Spans must be removed over several saves. With 25 times as many spans, a single save would exceed
+ * DURABLE_MAP_UNSENT_BYTES_MAX after every reload. */
 static void check_removed_in_portions(struct trio *t, uint64_t saves_before)
 {
     stage_run_ms(t, 10000);

@@ -253,7 +253,7 @@ TEST(share_groups_follow_the_log_start_offset)
     trio_free(&t);
 }
 
-/* One record and its marker. */
+/* Writes a transaction of one record, followed by its commit or abort marker. */
 static void produce_transaction(struct trio *t, bool commit)
 {
     struct init_producer_id_request init;
@@ -362,7 +362,7 @@ TEST(share_leaders_that_are_cut_off_hand_out_nothing)
     trio_free(&t);
 }
 
-/* Each fetch has another allocation that fails. */
+/* A different allocation fails in each fetch. */
 TEST(share_partitions_lose_no_record_when_memory_runs_out)
 {
     struct trio t = {.count = 1, .arena = arena};
@@ -377,7 +377,7 @@ TEST(share_partitions_lose_no_record_when_memory_runs_out)
         (void)mem_fail_nth(round < 60 ? 1 + round / 2 : 0);
         stage_do(&t, c);
         (void)mem_fail_nth(0);
-        stage_run_ms(&t, 1000); /* for a reload */
+        stage_run_ms(&t, 1000); /* lets the group's state reload */
         for (int i = 0; i < c->count; i++) {
             CHECK(!is_settled[c->offsets[i]]);
             is_settled[c->offsets[i]] =

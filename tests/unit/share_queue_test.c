@@ -184,7 +184,7 @@ TEST(share_dead_letters_that_the_target_refuses_are_kept)
     stage_start(&t, NULL, PAIRS(WITH_TARGET));
     stage_create(&t, LETTERS,
                  PAIRS(ENABLE, "true", "weir.dead.letters.protect", "false", "cleanup.policy",
-                       "compact")); /* needs keys */
+                       "compact")); /* a compacted topic needs keys */
     stage_produce(&t, (struct stage_batch){0});
     CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 5000), 0);
     CHECK(strstr(advice(&t), "dlq.jobs -c cleanup.policy=delete") != NULL);
@@ -281,7 +281,7 @@ TEST(share_dead_letter_topics_do_not_inherit_compaction_from_a_file)
     }
 }
 
-/* As a restore does it, without the controller's checks. */
+/* Writes the setting as a restore does, bypassing the controller's checks. */
 static void put_compacted_letters(struct metadata *m, struct metadata_change *change)
 {
     static const int32_t replicas[] = {0};

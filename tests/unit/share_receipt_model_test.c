@@ -12,7 +12,8 @@ struct model_record {
     bool is_deleted;
     int64_t due_ms, first_received_ms;
     int64_t hidden_min_ms,
-        hidden_max_ms; /* surely hidden before the first, surely not after the second */
+        /* the record is certainly hidden before the first time, and visible after the second */
+        hidden_max_ms;
 };
 
 struct world {

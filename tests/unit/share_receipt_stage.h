@@ -37,7 +37,7 @@ static inline void receive_ended(struct share_call *call)
     stage_call_ended(call);
 }
 
-/* Without a wait; change it before stage_begin(). */
+/* Returns a receive that does not wait. The test may change it before stage_begin(). */
 static inline struct receive *receive_new(struct trio *t, int records_max, int32_t hide_ms)
 {
     struct receive *r = ARENA_NEW(t->arena, struct receive);

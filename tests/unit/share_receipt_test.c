@@ -175,7 +175,7 @@ TEST(share_receipts_of_the_last_attempt_work_until_the_next_receive)
     CHECK_EQ(hide(&t, last->receipts[3], 10000), SHARE_RECEIPT_DONE);
     CHECK_EQ(letter_count(&t), 0);
     CHECK_EQ(receive(&t, 1, 1000)->c.count, 0);
-    CHECK_EQ(letter_count(&t), 2); /* the receive has waited for them */
+    CHECK_EQ(letter_count(&t), 2); /* the receive has waited for the dead letters */
     stage_run_ms(&t, 11000);
     stage_produce(&t, (struct stage_batch){0});
     CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 0), 4);
@@ -339,7 +339,8 @@ TEST(share_receives_without_a_wait_still_wait_for_the_index)
     stage_configure(&t, RESOURCE_TOPIC, JOBS, PAIRS("weir.durability", "relaxed"));
     sim_disk_fault_add(sim_node_disk(t.at[0].machine),
                        &(struct sim_disk_fault){.op = SIM_DISK_ANY, .nth = 1, .slow_us = 300000});
-    stage_produce(&t, (struct stage_batch){.key = "a"}); /* it is indexed only once it is synced */
+    /* the record is indexed only after it is synced */
+    stage_produce(&t, (struct stage_batch){.key = "a"});
     CHECK_RECEIVED(receive(&t, 1, HOUR_MS), 0);
     trio_free(&t);
 }
@@ -601,7 +602,7 @@ TEST(share_receipts_stop_at_their_limit_and_all_come_back_after_a_restart)
     trio_free(&t);
 }
 
-/* Each receive has another allocation that fails. */
+/* A different allocation fails in each receive. */
 TEST(share_receipts_lose_no_record_when_memory_runs_out)
 {
     struct trio t = {.count = 1, .arena = arena};
@@ -616,7 +617,7 @@ TEST(share_receipts_lose_no_record_when_memory_runs_out)
         (void)mem_fail_nth(round < 60 ? 1 + round / 2 : 0);
         stage_do(&t, &r->c);
         (void)mem_fail_nth(0);
-        stage_run_ms(&t, 1000); /* for a reload */
+        stage_run_ms(&t, 1000); /* lets the group's state reload */
         for (int i = 0; i < r->c.count; i++) {
             CHECK(!is_deleted[r->c.offsets[i]]);
             is_deleted[r->c.offsets[i]] = erase(&t, r->receipts[i]) == SHARE_RECEIPT_DONE;

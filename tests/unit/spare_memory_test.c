@@ -59,7 +59,7 @@ TEST(memory_goes_back_when_a_core_has_fallen_quiet)
         sim_run_for(sim, 60 * (uint64_t)SECOND_US);
         CHECK_EQ(c->stats.memory_returns, times);
     }
-    CHECK_EQ(node_core(n, 1)->stats.memory_returns, 0); /* it had nothing to do */
+    CHECK_EQ(node_core(n, 1)->stats.memory_returns, 0); /* core 1 had no work */
     node_stop_begin(n);
     sim_run_for(sim, SECOND_US);
     CHECK_OK(node_stop(n));

@@ -180,7 +180,7 @@ TEST(sqs_receive_that_is_cancelled_takes_nothing)
     CHECK_EQ(core_of(&t, from)->sqs_router->abandoned_takes.len, 0);
     CHECK_EQ(route_only(route_receive(&t, from, now), "while it takes")->receipt.receive_count, 1);
 
-    /* The node is taken apart with an abandoned take. */
+    /* The node is torn down while a cancelled receive is still in flight. */
     route_cancel(&t, from, route_receive_start(&t, from, now));
     trio_free(&t);
 }

@@ -79,7 +79,7 @@ static inline const char *route_number(struct trio *t, int n)
 
 struct route_message {
     const char *body;
-    size_t body_bytes; /* instead of `body`: so many zeros */
+    size_t body_bytes; /* if set, the body is this many zeros instead of `body` */
     const char *key;
     const char *const *headers;
 };
@@ -143,7 +143,7 @@ static inline const struct queue_send_entry *route_send(struct trio *t, struct r
 
 struct route_wish {
     int32_t max;       /* 0: one message */
-    int32_t hidden_ms; /* 0: a minute; -1: not at all */
+    int32_t hidden_ms; /* 0 means one minute; -1 leaves the message visible */
     int64_t wait_ms;
     const char *attempt_id;
 };

@@ -97,7 +97,7 @@ static enum kafka_error push_request(struct fake_client *c, struct push_telemetr
     return out.error_code;
 }
 
-/* The retries, and so many more points. */
+/* Builds a payload with the retry metric and the given number of extra points. */
 static struct bytes payload_of(struct trio *t, enum codec codec, int retries, int more)
 {
     struct compression *compression = NULL;

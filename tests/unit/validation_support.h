@@ -16,7 +16,7 @@
 
 struct test_schema {
     const char *subject;
-    int32_t id; /* also its version */
+    int32_t id; /* used as both the schema's id and its version */
     enum schema_type type;
     const char *text;
     const struct stored_reference *reference;

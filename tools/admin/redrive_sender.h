@@ -62,7 +62,7 @@ struct redrive_item {
     enum redrive_action action;
     struct consumed letter, body;
     struct redrive_target *to;
-    int32_t partition; /* of `to` */
+    int32_t partition; /* the partition of `to` */
     bool is_done;
 };
 

@@ -23,7 +23,7 @@ struct result {
     struct bytes *message;
     struct bytes name;
     struct uuid topic_id;
-    bool was_rejected; /* by a controller, so this attempt did not change it */
+    bool was_rejected; /* a controller rejected the item, so this attempt did not change it */
 };
 
 struct results {

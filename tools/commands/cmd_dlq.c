@@ -41,7 +41,7 @@ static int add_group(struct cli *c, struct cli_table *t, struct bytes group, boo
         !bytes_equal(d.topic.name, arena_format(c->arena, "dlq.%.*s", BYTES_ARG(group)))) {
         *may_share = true;
     }
-    if (d.pending > 1) { /* compaction may have removed some of them */
+    if (d.pending > 1) { /* compaction may have removed some dead letters */
         (void)dead_letters_check_policy(c, d.topic.name, "warning: the counts may be too high: ");
     }
     cli_cell(t, group);

@@ -263,7 +263,7 @@ static int visit(void *context, const struct consumed *record, const struct dead
     int exit = add_letter(r, record, letter);
 
     if (exit != CLI_OK) {
-        p->at = MIN(p->at, record->offset); /* it stays pending */
+        p->at = MIN(p->at, record->offset); /* the dead letter stays pending */
         return exit;
     }
     return !r->discards && ++r->uncommitted == per_commit ? commit(r) : CLI_OK;

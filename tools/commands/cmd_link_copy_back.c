@@ -81,7 +81,7 @@ static struct partition_cursor records_from(const struct topic_side *side, int32
                                      .reading = READ_COMMITTED};
 }
 
-/* Returns NULL if appending the missing records gives the source exactly this cluster's. */
+/* Returns NULL if appending the missing records gives the source exactly this cluster's records. */
 static const char *doubt_about(const struct returning_topic *t, int32_t index, int64_t copy_end)
 {
     if (t->local.starts[index].offset > copy_end) {

@@ -21,7 +21,8 @@ enum {
 struct cutover {
     struct link_wait wait;
     struct alter_mirrors_response_topics accepted;
-    bool waits_for_link; /* to end, because the source may have topics without a mirror */
+    /* wait until the whole link ends, because the source may have topics without a mirror */
+    bool waits_for_link;
     bool was_cancelled;
 };
 
@@ -35,7 +36,7 @@ static bool is_writable(const struct describe_links_response_mirror *m)
     return link_mirror_has_ended(m);
 }
 
-/* Says why the first source topic without a mirror has none. May be empty. */
+/* Returns why the first unmirrored source topic has no mirror. May be empty. */
 static struct bytes unmirrored_topic(const struct describe_links_response_link *link)
 {
     const struct describe_links_response_step *step = link_find_step(link, "topics");
@@ -43,7 +44,7 @@ static struct bytes unmirrored_topic(const struct describe_links_response_link *
     return step != NULL && step->notes.len > 0 ? step->notes.at[0] : BYTES("");
 }
 
-/* Never empty. */
+/* Returns why the promotion is still waiting. The text is never empty. */
 static struct bytes reason_to_wait(struct arena *arena,
                                    const struct describe_links_response_mirror *m)
 {
@@ -129,7 +130,7 @@ static int print_topics(struct cli *c, const struct describe_links_response_link
     return cli_table_end(t);
 }
 
-/* What the link could not copy matters most when it stops copying. */
+/* Prints what the link could not copy, which the user must know before copying stops. */
 static void print_notes(struct cli *c, const struct describe_links_response_link *link)
 {
     (void)fflush(cli_out(c));

@@ -24,7 +24,7 @@ struct comparison {
     int32_t partition;
     int64_t
         from; /* a batch that begins earlier may have been rewritten without its deleted records */
-    bool may_look_different; /* to a consumer of this partition */
+    bool may_look_different; /* a consumer of this partition may see a difference */
     int64_t compared, one_sided, not_copied;
     enum verdict verdict;
     struct bytes detail; /* the first difference or failure */
@@ -100,7 +100,7 @@ static enum err compare_outcomes(void *context, const struct consumed *source,
     return OK;
 }
 
-/* 0: the option is invalid. */
+/* Returns 0 if the option is invalid. */
 static size_t keys_max(const struct cli *c)
 {
     int64_t count = 0;

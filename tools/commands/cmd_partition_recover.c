@@ -34,7 +34,7 @@ struct recovery_row {
     const struct elect_leaders_response_partition *plan;
     enum status status;
     bool is_internal;
-    int32_t leader_epoch; /* the last one that the metadata knows */
+    int32_t leader_epoch; /* the latest leader epoch in the metadata */
 };
 
 struct recovery {
@@ -42,7 +42,8 @@ struct recovery {
     struct partition_list partitions;
     struct metadata_response_topics topics; /* in the order of the plan */
     struct recovery_row *rows;
-    int32_t room, count, planned, stuck, only_empty; /* the last is a part of `stuck` */
+    /* `stuck` includes the partitions counted in `only_empty` */
+    int32_t room, count, planned, stuck, only_empty;
 };
 
 static int elect(struct cli *c, const struct elect_leaders_request *rq,

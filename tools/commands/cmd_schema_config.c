@@ -14,7 +14,7 @@ struct setting {
     const char *name; /* for --unset, and the member in a PUT request */
     enum cli_option option;
     const char *route, *query, *member;
-    const char *values; /* each between spaces */
+    const char *values; /* the allowed values, each surrounded by spaces */
 };
 
 /* Without `force`, entering IMPORT mode fails if there are subjects, and erases the soft-deleted ones. */

@@ -21,7 +21,7 @@ struct progress_line {
     struct registry_progress progress;
     const struct cli *cli;
     uint64_t shown_us;
-    bool is_open; /* the terminal's cursor is in the line */
+    bool is_open; /* the progress line has not been ended with a newline */
 };
 
 static bool show_progress(struct registry_progress *progress, const char *stage, size_t done,

@@ -24,7 +24,7 @@ struct listing {
     struct registry_client *registry;
     struct subject_list subjects;
     struct version_list *live, *all; /* for each subject */
-    bool reads_deleted;              /* which of those the current batch reads */
+    bool reads_deleted;              /* the current batch fills `all` instead of `live` */
     ARRAY_OF(struct row) rows;
     size_t first_row;
     struct cli_table *table;

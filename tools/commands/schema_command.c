@@ -54,7 +54,7 @@ struct bytes schema_indented(struct arena *arena, const struct schema *schema)
     return e == OK ? text : BYTES_NULL;
 }
 
-/* Of one valid character of at most three bytes. */
+/* Decodes one valid UTF-8 character of at most three bytes. */
 static unsigned code_point(struct bytes character)
 {
     static const uint8_t first_bits[] = {0, 0x7f, 0x1f, 0x0f};

@@ -17,8 +17,8 @@ enum {
     LIKELY_ID_MAX = 1 << 22,
     MISS_US = 1000 * 1000,
     OUTAGE_US = 30 * 1000 * 1000,
-    BYTES_MAX = 1 << 30,            /* of the scratch arena, and of each JSON text */
-    EMBEDDED_BYTES_MAX = 32 << 20,  /* the same inside a broker */
+    BYTES_MAX = 1 << 30,            /* the limit for the scratch arena, and for each JSON text */
+    EMBEDDED_BYTES_MAX = 32 << 20,  /* replaces BYTES_MAX when the command runs inside a broker */
     EMBEDDED_JSON_BYTES = 256 << 10 /* the HTTP API cuts longer JSON */
 };
 
@@ -43,7 +43,7 @@ struct record_decoder {
     uint64_t found[SEEN_SLOTS], unknown[SEEN_SLOTS];
     uint64_t outage_until_us;
     struct err_kept outage;
-    int64_t failed_count; /* of records */
+    int64_t failed_count; /* records that could not be decoded */
 };
 
 /* One key or value. */

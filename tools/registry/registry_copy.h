@@ -20,7 +20,8 @@ struct registry_copy {
 
     /* Results; the caller zeroes them. In a dry run they say what would happen. */
     size_t added, present, deleted, settings;
-    size_t missing_ids;            /* that records in the destination use, and that get a schema */
+    /* ids that records in the destination use, and that get a schema */
+    size_t missing_ids;
     size_t changed_guids;          /* added versions that got another GUID than they had */
     struct copy_problems problems; /* conflicts, or what the destination refused */
     /* The source's contexts and subjects that are left in IMPORT mode, for example by an earlier copy that was killed. */

@@ -20,7 +20,7 @@ struct loader {
     struct bytes context, directory;
     struct schema_link given[CLI_VALUES_MAX]; /* --reference */
     int32_t given_count, file_count;
-    struct schema_file **end; /* of the list */
+    struct schema_file **end; /* where the next file is appended to the list */
 };
 
 static int fail_file(const struct loader *l, const struct schema_file *file, enum err e)

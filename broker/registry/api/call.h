@@ -55,9 +55,9 @@ struct rest_call {
     struct json_out out;   /* the response's body */
 
     struct rest_target target;
-    /* of /contexts/NAME/..., as a prefix of subjects; null without one */
+    /* The context in a path /contexts/NAME/..., as a prefix for subjects. Null for other paths. */
     struct bytes path_context;
-    struct bytes subject;  /* of the path, qualified; empty if there is none */
+    struct bytes subject;  /* the path's subject with its context; empty if there is none */
     struct bytes alias;    /* the path's own subject, if that is an alias of `subject` */
     struct bytes argument; /* the version, id or GUID of the path; null if there is none */
 

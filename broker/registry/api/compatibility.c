@@ -13,7 +13,7 @@
 #include "broker/registry/api/topics.h"
 
 enum {
-    COMPARED_VERSIONS_MAX = 1000, /* by a transitive level */
+    COMPARED_VERSIONS_MAX = 1000, /* the most versions that a transitive level compares */
     RESERVED_FIELDS_MAX = 1000,
     QUOTED_SCHEMA_BYTES_MAX = 10 << 10,
     MESSAGES_MAX = 3 * SCHEMA_FINDINGS_MAX,

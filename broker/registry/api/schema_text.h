@@ -4,7 +4,8 @@
 #include "broker/registry/api/call.h"
 #include "protocol/registry/schema_format.h"
 
-enum { REST_SCHEMA_WORK_MAX = 64 << 20 }; /* of `schema_work` in one call; bounds its time */
+/* the most `schema_work` in one call, which bounds the call's time */
+enum { REST_SCHEMA_WORK_MAX = 64 << 20 };
 
 /* Parses a schema with its references. `is_new` applies the checks for new schemas. Errors as in schema_resolve(). */
 enum err rest_parse(struct rest_call *x, struct arena *arena, const struct stored_schema *s,

@@ -15,7 +15,7 @@ struct batch_validation {
     struct request *rq;
     const struct image_topic *topic; /* of the request's image */
     int32_t partition;
-    int32_t timeout_ms; /* of the request */
+    int32_t timeout_ms; /* the Produce request's timeout */
     struct bytes records;
     struct batch_rules rules;
     void (*done)(struct batch_validation *v); /* may be called inside batch_validation_start() */
@@ -39,7 +39,7 @@ struct batch_validation {
     bool is_synced;
     struct list_link link;
     struct map_link map_link;
-    struct batch_validation *next; /* of the same client and partition */
+    struct batch_validation *next; /* the next batch of the same client and partition */
     struct validation_job job;
     struct metadata_sync sync;
 };

@@ -19,7 +19,7 @@
 #include "schema/delete_groups.h"
 
 enum {
-    TEXT_BYTES_MAX = INT16_MAX, /* of a string in a Kafka request */
+    TEXT_BYTES_MAX = INT16_MAX, /* the longest string in a Kafka request */
     PAIRS_MAX = 2 * QUEUE_TAGS_MAX,
     PAIRS_BYTES_MAX = 128 << 10,
     ACTIONS_MAX = 7,

@@ -32,7 +32,7 @@ struct forward_batch {
     int32_t ack_count;
     int32_t written, dropped;
     int64_t accepted_end;   /* all fetched records below this offset are accepted */
-    enum kafka_error error; /* of a write that is worth a retry */
+    enum kafka_error error; /* the error of a write that can be retried */
     struct bytes problem;   /* explains `error` */
     struct bytes failure;   /* why the move task must fail, or null */
     size_t bytes;           /* of the records being written; valid from the start */

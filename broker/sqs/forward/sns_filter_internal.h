@@ -33,7 +33,7 @@ struct sns_test {
 
 struct sns_condition {
     enum { SNS_ALL_OF, SNS_ANY_OF, SNS_KEY } kind;
-    int32_t count; /* of parts or tests */
+    int32_t count; /* the number of parts or tests */
     const struct sns_condition *parts;
     struct bytes path; /* SNS_KEY: the names of nested keys, joined by dots */
     const struct sns_test *tests;

@@ -16,8 +16,9 @@ enum { SQS_VISIBILITY_SECONDS_MAX = 12 * 60 * 60, SQS_MS_PER_SECOND = 1000 };
 struct message_request;
 
 struct message_operation {
-    size_t state_bytes; /* of a struct that begins with struct message_request */
-    bool consumes;      /* needs Read on the topic and the group, instead of Write on the topic */
+    /* the size of the operation's struct, which begins with struct message_request */
+    size_t state_bytes;
+    bool consumes; /* needs Read on the topic and the group, instead of Write on the topic */
     const char
         *entry_name; /* of a batch operation, such as "SendMessageBatchRequestEntry"; else NULL */
     /* `queue` is valid only until run() returns. */

@@ -19,7 +19,7 @@ enum {
 
 enum routed_state {
     ROUTED_IDLE,      /* not started, or ended */
-    ROUTED_WAITING,   /* for the time of the next attempt */
+    ROUTED_WAITING,   /* waiting until the next attempt is due */
     ROUTED_QUEUED,    /* in router->calls_waiting, because too many requests are in flight */
     ROUTED_IN_FLIGHT, /* the request has been sent */
     ROUTED_FAILED,    /* done() is about to be called with `error` */

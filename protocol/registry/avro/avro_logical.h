@@ -5,7 +5,7 @@
 
 enum {
     AVRO_DECIMAL_DIGITS_MAX =
-        150, /* of a decimal that is shown as a number; also its largest scale */
+        150, /* the limit on the digits, and on the scale, of a decimal that is shown as a number */
     AVRO_DECIMAL_BYTES_MAX = 64, /* enough for those digits and a sign */
 };
 

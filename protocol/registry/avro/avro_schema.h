@@ -10,8 +10,10 @@
 #include "protocol/registry/schema_format.h"
 
 enum {
-    AVRO_NAME_BYTES_MAX = 1024,              /* of a full name, field name, symbol or alias */
-    AVRO_DEPTH_MAX = 4 * SCHEMA_NESTING_MAX, /* of a walk that follows names and references */
+    /* the longest full name, field name, symbol or alias */
+    AVRO_NAME_BYTES_MAX = 1024,
+    /* the depth limit of a walk that follows names and references */
+    AVRO_DEPTH_MAX = 4 * SCHEMA_NESTING_MAX,
 };
 
 enum avro_kind {

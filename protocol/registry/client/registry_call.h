@@ -27,11 +27,11 @@ struct registry_call {
     struct bytes target; /* the path and the query; see registry_escape() */
     struct bytes body;   /* JSON, or null */
 
-    int status;                   /* of HTTP */
+    int status;                   /* the HTTP status */
     struct bytes text;            /* the reply */
     const struct json_node *json; /* the same, parsed; never NULL if the status is 200 */
     int32_t error_code;           /* such as 40401; the status if the reply has none; 0 after 200 */
-    struct bytes message;         /* of an error; not safe for a terminal */
+    struct bytes message;         /* the error message; not safe to print to a terminal */
 };
 
 struct registry_batch;

@@ -16,7 +16,8 @@ enum {
     TRANSLATED_BYTES_MAX = 1 << 20,
     MATCH_HEAP_KIB = 32 << 10,
     SCAN_BYTES_PER_STEP = 4,
-    HIDDEN_BYTES_PER_STEP = 64, /* of work that no callout sees */
+    /* one step is charged per this many bytes of work that no callout sees */
+    HIDDEN_BYTES_PER_STEP = 64,
     PROPERTY_BYTES_MAX = 64,
     MESSAGE_BYTES = 120,
 };

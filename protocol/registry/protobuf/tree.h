@@ -8,7 +8,7 @@
 #include "protocol/registry/schema_format.h"
 
 enum {
-    PROTOBUF_NUMBER_MAX = (1 << 29) - 1, /* of a field */
+    PROTOBUF_NUMBER_MAX = (1 << 29) - 1, /* the highest field number */
     PROTOBUF_NAME_BYTES_MAX = 1024,      /* of a name with its package and enclosing messages */
     PROTOBUF_MAP_KEY = 1,                /* the field numbers of a map entry */
     PROTOBUF_MAP_VALUE = 2,

@@ -17,7 +17,8 @@ struct observations {
 struct body {
     const struct protobuf_type *type;
     const struct protobuf_path *path;
-    int32_t group_number; /* of the tag that ends it; 0 if it ends with its bytes */
+    /* the field number of the tag that ends a group; 0 for a message that ends with its bytes */
+    int32_t group_number;
     struct observations *observations;
 };
 

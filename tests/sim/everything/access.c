@@ -26,10 +26,11 @@ struct access {
     struct world *world;
     struct script_client *eve;
     bool uses_deny;  /* Read is revoked by adding a denial, instead of removing the permission */
-    bool is_granted; /* by the last request */
+    bool is_granted; /* the last request granted Read */
     bool has_open_grant;
     int64_t revoked_version; /* metadata version of the confirmed revocation; 0: none is pending */
-    uint64_t read_until_us;  /* until when Eve may have had Read on "secrets"; UINT64_MAX: still */
+    /* Eve may have had Read on "secrets" until this time; UINT64_MAX if she may still have it */
+    uint64_t read_until_us;
     bool is_configured[ROUTES];
     int64_t dead_end[ROUTES];
     /* The read under way. */
@@ -205,7 +206,8 @@ static void verify(struct world *w, void *state)
     }
 }
 
-/* Without her Read, her group's dead letters stay paused, and health rightly says so. */
+/* Eve needs Read at the end. Otherwise her group's dead letters stay paused, and the health check
+ * fails. */
 static void quiet(struct world *w, void *state)
 {
     struct access *a = state;

@@ -4,7 +4,7 @@
 #include "protocol/acl.h"
 #include "tests/sim/everything/world.h"
 
-/* For a literal name and any host. */
+/* An ACL for a literal name and any host. */
 struct acl {
     const char *user;
     enum acl_permission permission;
@@ -13,7 +13,8 @@ struct acl {
     const char *name;
 };
 
-/* One attempt at any broker. False: it was not confirmed, and may still take effect. */
+/* Tries the change once, at any broker. Returns false if the change was not confirmed; it may still
+ * take effect. */
 bool acl_try_set(struct world *w, const struct acl *acl, bool is_present);
 /* Use without faults. Retries until the change is confirmed, and waits until every broker has it. */
 void acl_set(struct world *w, const struct acl *acl, bool is_present);

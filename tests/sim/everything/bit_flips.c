@@ -153,7 +153,8 @@ static void act(struct world *w, void *state)
     }
 }
 
-/* A last flip, when the replicas have compacted most differently, and no other fault helps to repair it. */
+/* Flips one last bit. By now compaction has made the replicas differ most, and no other fault will
+ * trigger a repair. */
 static void quiet(struct world *w, void *state)
 {
     for (int i = 0; i < LAST_FLIP_TRIES && !w->has_damage; i++) {

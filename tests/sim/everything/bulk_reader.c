@@ -23,8 +23,8 @@ struct bulk_reader {
     struct arena arena;
     int64_t next[BULK_PARTITIONS];
     uint64_t replays;  /* tags the requests, so that responses to an earlier replay are ignored */
-    int fetches;       /* of the next burst */
-    uint64_t stall_us; /* after the next burst */
+    int fetches;       /* the number of fetches in the next burst */
+    uint64_t stall_us; /* the pause after the next burst */
     uint64_t stalled_until_us, ask_us;
     bool has_left, is_stopping;
 };

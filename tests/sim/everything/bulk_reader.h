@@ -22,14 +22,16 @@ void bulk_model_add(struct bulk_model *m, int32_t partition, int64_t offset, int
 
 struct bulk_reader;
 
-/* It fetches whenever the model has records that it has not read. The model must outlive it. */
+/* Creates a reader that fetches whenever the model has records that it has not read. The model must
+ * outlive it. */
 struct bulk_reader *bulk_reader_new(struct world *w, struct sim_node *machine,
                                     struct bulk_model *model);
-/* Runs the simulation. */
+/* Frees the reader. The simulation runs during this call. */
 void bulk_reader_free(struct bulk_reader *r);
-/* It starts again at the first offset and sends `fetches` requests at once. Then it reads nothing for `stall_us`. */
+/* The reader starts again at the first offset and sends `fetches` requests at once. Then it reads
+ * nothing for `stall_us`. */
 void bulk_reader_replay(struct bulk_reader *r, int fetches, uint64_t stall_us);
-/* It closes its connection, and sends nothing until the next replay. */
+/* The reader closes its connection, and sends nothing until the next replay. */
 void bulk_reader_leave(struct bulk_reader *r);
-/* Returns a partition that it has not read to the end, or -1. */
+/* Returns a partition that the reader has not read to the end, or -1. */
 int32_t bulk_reader_behind(const struct bulk_reader *r);

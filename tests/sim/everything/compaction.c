@@ -19,7 +19,7 @@ struct compaction {
         struct version acked, read;
         bool may_be_deleted; /* a tombstone was sent but got no response */
     } keys[PARTITIONS][KEYS];
-    int64_t values; /* sent so far */
+    int64_t values; /* the number of values sent so far */
     int64_t segment_ms, tombstone_ms;
 };
 

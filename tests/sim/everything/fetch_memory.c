@@ -12,7 +12,7 @@
 enum {
     MIB = 1 << 20,
     MARGIN_BYTES_MIN = 4 * MIB,
-    FIRST_RECORDS = 7, /* of each partition; together they nearly fill an allowance */
+    FIRST_RECORDS = 7, /* records per partition; together they nearly fill an allowance */
     LARGE_VALUE_BYTES = 70000,
     SMALL_VALUE_BYTES = 100,
     STALLERS = 12,
@@ -33,7 +33,8 @@ struct memory {
     struct bulk_reader *healthy, *stallers[STALLERS];
     int64_t sent;
     int bursts;
-    /* A budget shrinks when partitions are added, but what was lent stays lent. */
+    /* Each broker's highest limit so far. Adding partitions lowers the limit, but responses keep
+     * the memory that they hold. */
     size_t highest_limits[CLUSTER_BROKERS_MAX];
 };
 
@@ -199,7 +200,8 @@ static struct totals totals_of(const struct node *n)
     return t;
 }
 
-/* The two differ while records travel between cores, and while a share fetch holds a copy. */
+/* The counted and the actual bytes differ while records travel between cores, and while a share
+ * fetch holds a copy. */
 static bool is_counted_right(void *node)
 {
     const struct totals t = totals_of(node);

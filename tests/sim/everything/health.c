@@ -18,7 +18,7 @@ static void set_up(struct world *w, void *state)
                                                      .user = world_user(w, WORLD_ADMIN)};
 }
 
-/* NULL: healthy. Otherwise what the command has printed. */
+/* Returns NULL if the cluster is healthy, and otherwise the command's output. */
 static const char *run_command(struct world *w, const struct health *h)
 {
     const int broker = world_any_broker(w);

@@ -5,5 +5,5 @@
 
 /* Sometimes registers a schema on the source, and returns a key with its id. Otherwise null. */
 struct bytes link_schemas_key(struct world *w, struct script_client *source, const char *topic);
-/* Every schema that was copied has the source's id and text. */
+/* Checks that every schema that was copied has the source's id and text. */
 void link_schemas_verify(const struct image *source, const struct image *target);

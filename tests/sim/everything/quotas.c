@@ -26,7 +26,7 @@ static void draw(struct world *w, void *state)
     world_pick_setting(w, "quota.window.num", 2, 11);
 }
 
-/* `value` 0 removes it. */
+/* Tries to set the quota. A `value` of 0 removes the quota. */
 static bool try_set(struct world *w, const char *key, double value)
 {
     struct alter_client_quotas_request rq;

@@ -18,7 +18,8 @@ enum {
     LETTERS_MAX = 400,
     RUN_PERCENT = 35,
     KILL_PERCENT = 60,
-    REQUESTS_MAX = 50, /* about a whole run; kills favour its end, where it writes */
+    /* roughly the requests of one redrive; most kills come near the end, where it writes */
+    REQUESTS_MAX = 50,
     FINISH_SECONDS = 120,
 };
 

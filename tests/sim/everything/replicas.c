@@ -14,7 +14,9 @@ enum {
     NO_LEADER_GRACE_US = 15 * SECOND_US, /* longer than the controller needs to fence a broker */
     BEHIND_GRACE_US = 5 * SECOND_US,     /* after replica.lag.time.max.ms */
     CORRUPT_EPOCHS_MAX =
-        2, /* the epoch in which it finds the corruption, and one after a full restart */
+        /* a corrupt replica may lead in the epoch in which it finds the corruption, and in one more
+         * after a full restart */
+    2,
     READY_TRIES_MAX = 600,
     READY_EVERY_US = 100 * MS_US,
 };
@@ -82,7 +84,8 @@ static const struct partition *replica_at(const struct world *w, const struct vi
                                       &v->topic->id, v->index);
 }
 
-/* Start with {0}. False: there is no further partition. */
+/* Iterates over the partitions, starting from a zeroed position. Returns false after the last
+ * one. */
 static bool next_view(const struct world *w, const struct image *image, int32_t *topic_at,
                       struct view *v)
 {

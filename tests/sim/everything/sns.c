@@ -82,7 +82,8 @@ static void calm(struct world *w, void *state)
     }
 }
 
-/* Also after verification: if a blackout follows, the subscriptions must work after it too. */
+/* Also runs after verification, so that the subscriptions are tested again if a blackout
+ * follows. */
 static void finish(struct world *w, void *state)
 {
     (void)w;

@@ -18,7 +18,7 @@ enum position { ON, OFF, NO_RESPONSE };
 struct switch_model {
     bool is_used; /* changes begin at feature level 4, which some seeds never reach */
     enum position acknowledged;
-    bool is_in_doubt[OFF + 1]; /* such a change may take effect at any time */
+    bool is_in_doubt[OFF + 1]; /* an unconfirmed change may take effect at any time */
 };
 
 static void change(struct world *w, struct switch_model *m, enum kafka_feature f, enum position to)

@@ -102,7 +102,8 @@ static void push(struct world *w, struct telemetry_model *m, int broker)
     struct push_telemetry_response rs;
 
     if (!script_try(w->admin, broker, API_PUSH_TELEMETRY, &rq, &rs)) {
-        /* It may still arrive, after a later push. So the client continues as a new instance. */
+        /* This push may still arrive after a later one. So the client continues as a new
+         * instance. */
         m->instance = (struct uuid){0};
         m->is_subscribed = false;
     } else if (rs.error_code == KAFKA_UNKNOWN_SUBSCRIPTION_ID) {

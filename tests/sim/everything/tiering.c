@@ -109,7 +109,7 @@ static const char *pending(struct world *w, void *state)
 static uint32_t pending_seconds(const void *state)
 {
     (void)state;
-    return PENDING_SECONDS; /* weir.erase.delay.ms, and the sweeps */
+    return PENDING_SECONDS; /* allows for weir.erase.delay.ms and the sweeps */
 }
 
 static void verify(struct world *w, void *state)

@@ -17,7 +17,7 @@ struct validation {
     bool is_json;
     int32_t registrations;
     int32_t ids[IDS_MAX], id_count;
-    int32_t foreign_id; /* of another subject; 0: none yet */
+    int32_t foreign_id; /* a schema id of another subject; 0 if there is none yet */
     int64_t acked, read;
 };
 

@@ -13,7 +13,8 @@ enum { PERCENT = 100, FAVOURED_PERCENT = 95, STOP_US_MAX = 60 * SECOND_US };
 
 /* ---- drawing ---- */
 
-/* The list of what a drawn row favours. For a few names of each seed it is empty, so that they are drawn as usual. */
+/* Returns the row's list of favoured draws. For a few names in each seed it returns an empty list,
+ * so that those names keep their usual odds. */
 static const char *favoured_by(struct world *w, int row, const char *name)
 {
     const char *list = w->drawn[row].row->favours;

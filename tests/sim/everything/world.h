@@ -30,13 +30,13 @@ struct world;
 
 struct part {
     size_t state_bytes; /* size of the zeroed state passed to each function */
-    /* Chooses its options and the brokers' settings. */
+    /* Chooses the part's options and the brokers' settings. */
     void (*draw)(struct world *w, void *state);
     /* Before each startup of a broker, the first one included. It may change that broker's settings and files. */
     void (*starting)(struct world *w, void *state, int broker);
-    /* Creates its topics, groups and users. */
+    /* Creates the part's topics, groups and users. */
     void (*set_up)(struct world *w, void *state);
-    /* Starts its clients. */
+    /* Starts the part's clients. */
     void (*start)(struct world *w, void *state);
     /* A few times a second: sends requests or injects a fault, and checks what its clients have seen. Any node may be down. */
     void (*act)(struct world *w, void *state);
@@ -44,11 +44,12 @@ struct part {
     void (*watch)(struct world *w, void *state);
     /* Calls world_problem() for everything that `weir cluster health` must report. Runs ten times a second. */
     void (*problems)(struct world *w, void *state);
-    /* Ends its faults. */
+    /* Stops the faults that the part injects. */
     void (*calm)(struct world *w, void *state);
-    /* Lets its clients finish. */
+    /* Lets the part's clients finish. */
     void (*quiet)(struct world *w, void *state);
-    /* NULL when it has converged; otherwise what is missing. It must not write, nor wake idle partitions. */
+    /* Returns NULL when the part has converged, and otherwise what is missing. Must not write or
+     * wake idle partitions. */
     const char *(*pending)(struct world *w, void *state);
     /* The time allowed to converge, if longer than for the cluster itself. */
     uint32_t (*pending_seconds)(const void *state);
@@ -59,13 +60,15 @@ struct part {
 
 struct part_row {
     const char *name;
-    uint32_t percent;             /* share of seeds that use it; 100: it cannot be turned off */
+    /* the percentage of seeds that use the part; at 100 it cannot be turned off */
+    uint32_t percent;
     const struct part *part;      /* NULL: only a flag that others test with world_has() */
     const char *needs, *excludes; /* earlier rows, separated by commas; may be NULL */
     /* Later draws that become likely, written as for `weir_sim --with`; may be NULL. It is for states that need many draws at once. */
     const char *favours;
     uint32_t
-        nemesis; /* kinds of faults that the nemesis injects for it: bits 1 << enum nemesis_kind */
+        /* kinds of faults that the nemesis injects for the part: bits 1 << enum nemesis_kind */
+        nemesis;
 };
 
 /* Ends with a row without a name. */
@@ -73,7 +76,7 @@ extern const struct part_row part_rows[];
 
 struct world_problem {
     char text[WORLD_PROBLEM_BYTES];
-    uint64_t due_us; /* health must report it from then on */
+    uint64_t due_us; /* the health check must report the problem from this time on */
     bool is_seen;
 };
 
@@ -83,11 +86,11 @@ struct world {
     struct sim_random *random;
     struct cluster_stage cluster;
     int32_t replicas;            /* replication factor of the parts' topics */
-    struct script_client *admin; /* from set_up() on */
+    struct script_client *admin; /* valid from set_up() on */
     struct nemesis *nemesis;     /* from the first act() on; it restarts the brokers */
     struct arena scratch; /* for requests, responses and strings; reset between calls of parts */
     bool has_damage; /* a disk has lost data that may not be restored yet, so no other disk may */
-    int unanswered_acl_changes; /* each may still take effect */
+    int unanswered_acl_changes; /* ACL changes without a response, which may still take effect */
 
     /* Private to the scenario. */
     struct drawn_part {
@@ -101,7 +104,7 @@ struct world {
     int problem_count;
 };
 
-/* Calls that function of every drawn part that has it. */
+/* Calls the named hook of every drawn part that has one. */
 #define WORLD_CALL(w_, function_, ...)                                    \
     for (int i_ = 0; i_ < (w_)->drawn_count; i_++) {                      \
         const struct part *part_ = (w_)->drawn[i_].row->part;             \
@@ -117,9 +120,10 @@ struct world {
 /* Draws the rows of the table. */
 void world_draw_parts(struct world *w);
 bool world_has(const struct world *w, const char *row);
-/* True in so many percent of the seeds. `weir_sim --with NAME` and `--without NAME` force it. */
+/* True in the given percentage of the seeds. `weir_sim --with NAME` and `--without NAME` force
+ * it. */
 bool world_option(struct world *w, const char *name, uint32_t percent);
-/* One of the values, each as likely. `--with NAME=VALUE` forces it. */
+/* Returns one of the values, with equal probability. `--with NAME=VALUE` forces it. */
 int64_t world_pick_from(struct world *w, const char *name, const int64_t *values, size_t count);
 #define world_pick(w_, name_, ...)                                 \
     world_pick_from((w_), (name_), (const int64_t[]){__VA_ARGS__}, \
@@ -130,7 +134,7 @@ void world_setting(struct world *w, const char *key, const char *value);
 #define world_pick_setting(w_, key_, ...) \
     world_setting((w_), (key_), world_number((w_), world_pick((w_), (key_), __VA_ARGS__)))
 
-/* Unnamed draws, for act(). */
+/* Random choices for act(). They have no names, so --with cannot force them. */
 bool world_chance(struct world *w, uint32_t percent);
 uint64_t world_below(struct world *w, uint64_t below);
 int world_any_broker(struct world *w);

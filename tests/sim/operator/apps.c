@@ -50,7 +50,7 @@ void apps_restart(struct estate *e)
             .transactional_id = arena_format(e->run->arena, "app-%d", e->model->count), .id = -1}};
 }
 
-/* -1 if none is running. */
+/* Returns a running broker, or -1 if there is none. */
 static int any_broker(struct estate *e)
 {
     const struct cluster_stage *s = &e->primary->stage;

@@ -6,15 +6,16 @@
 
 #include "tests/sim/operator/estate.h"
 
-/* Starts or restarts them: they forget their producer ids and their schema. */
+/* Starts or restarts the applications, which forget their producer ids and their schema. */
 void apps_restart(struct estate *e);
 /* Writes to all topics of the primary for about this long. Requests may fail. */
 void apps_work(struct estate *e, int ms);
 /* Writes until every partition has acknowledged a record. The seed fails if one does not. */
 void apps_must_write(struct estate *e);
-/* Also waits until the consumer group has read from every partition. */
+/* Like apps_must_write(), and waits until the consumer group has read from every partition. */
 void apps_must_work(struct estate *e);
-/* Begins a transaction, which the next call of the two above commits or aborts. */
+/* Begins a transaction, which the next call of apps_must_write() or apps_must_work() commits or
+ * aborts. */
 void apps_begin_transaction(struct estate *e);
 /* Tries to write to all topics of a drill. No other cluster may ever serve these records. */
 void apps_write_to_drill(struct estate *e, const struct site *drill);

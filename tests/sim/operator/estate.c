@@ -7,7 +7,7 @@
 #include "broker/image/remote_folders.h"
 #include "tests/sim/operator/shell.h"
 
-#define WINDOW "4000" /* WINDOW_MS */
+#define WINDOW "4000" /* WINDOW_MS as the value of a setting */
 
 const char *const topic_names[TOPIC_COUNT] = {"plain", "tiered", "compacted", "transactional",
                                               "expiring"};

@@ -25,28 +25,30 @@ struct estate {
     struct sim *sim;
     struct arena scratch; /* reset between procedures */
     struct bucket *bucket;
-    struct sim_node *desk; /* runs the commands, and keeps saved records and backups */
-    struct site *primary;  /* where the applications write */
-    struct site *standby;  /* mirrors the primary; may be NULL */
+    /* the operator's machine: runs the commands, and stores saved records and backups */
+    struct sim_node *desk;
+    struct site *primary; /* where the applications write */
+    struct site *standby; /* mirrors the primary; may be NULL */
     struct model *model;
     struct apps *apps;
     int site_count; /* created so far */
 
     struct backup {
-        const struct site *of; /* NULL: there is none */
+        const struct site *of; /* the cluster that was backed up; NULL if there is no backup */
         int32_t mark;          /* model_mark() before the first node was copied */
         bool is_rolling;
     } backup;
 
     struct rights {
         uint32_t present, unknown;        /* one bit for each ACL of rights.h */
-        int32_t changed_at[RIGHTS_COUNT]; /* the model's record count at that time */
+        int32_t changed_at[RIGHTS_COUNT]; /* the model's record count when each ACL last changed */
     } rights;
 
-    struct bucket_faults store_faults; /* outside of outages */
+    struct bucket_faults store_faults; /* the store's faults between outages */
     struct sim_event *store_event;     /* begins or ends an outage; NULL: none is pending */
     bool has_unmarked_backup;          /* a backup was put back without `weir cluster restore` */
-    bool is_level_4;                   /* all clusters, until the procedure "upgrade" */
+    /* all clusters stay at feature level 4 until the procedure "upgrade" */
+    bool is_level_4;
 
     /* Drawn for the whole seed. */
     bool has_topic[TOPIC_COUNT];
@@ -57,8 +59,9 @@ struct estate {
 
 struct procedure {
     const char *name;
-    uint32_t percent; /* share of seeds that may use it */
-    /* Returns false, and does nothing, if it does not apply to the clusters as they are. */
+    uint32_t percent; /* the percentage of seeds that may use the procedure */
+    /* Runs the procedure. Returns false and does nothing if the procedure does not apply in the
+     * current state. */
     bool (*run)(struct estate *e);
 };
 
@@ -75,7 +78,7 @@ void estate_replicate(struct estate *e);
 /* Whether this cluster uploads the topic TIERED. A mirror of it does not. */
 bool estate_is_tiered(const struct site *s);
 
-/* Unnamed draws. */
+/* Random choices without names, which --with cannot force. */
 int estate_below(struct estate *e, int below);
 bool estate_chance(struct estate *e, int percent);
 enum topic estate_any_topic(struct estate *e);

@@ -24,7 +24,8 @@ static void append_file(struct estate *e, enum topic topic, const char *path)
     buf_deinit(&content);
 }
 
-/* The model has no place for a record that replaces a newer value, or that has two offsets in the bucket. */
+/* The model cannot represent a record that replaces a newer value, or that has two offsets in the
+ * bucket. */
 static void append_saved(struct estate *e)
 {
     static const enum topic topics[] = {PLAIN, TRANSACTIONAL};

@@ -16,7 +16,7 @@
 
 enum { MODEL_RECORDS_MAX = 8192 };
 
-/* Lower bits are the numbers of clusters. */
+/* Bits for the places that hold a record. Each lower bit stands for one cluster. */
 enum { IN_BUCKET = 1 << SITES_MAX, IN_FILE = 2 << SITES_MAX };
 
 struct model_record {
@@ -31,10 +31,10 @@ struct model_record {
     bool is_tombstone;
     bool is_hidden; /* no commit was requested, or it was written to a drill */
     bool may_go;    /* trimmed on the primary, or its key has a later record */
-    bool is_read;   /* by the consumer group */
+    bool is_read;   /* the consumer group has read the record */
     uint32_t places;
-    uint32_t trimmed_on; /* mirrors that need not have it */
-    uint32_t seen;       /* by the current survey */
+    uint32_t trimmed_on; /* a bit for each mirror that may lack the record */
+    uint32_t seen;       /* the places where the current survey has found the record */
 };
 
 struct model {
@@ -54,11 +54,11 @@ static inline uint32_t model_place(const struct site *s)
 
 /* ---- what the applications do ---- */
 
-/* A record that is about to be sent. It is hidden at first. */
+/* Adds a record that is about to be sent. Consumers must not see it before model_reveal(). */
 struct model_record *model_add(struct estate *e, enum topic topic, int32_t partition);
-/* Consumers may see it from now on. */
+/* Consumers may see the record from now on. */
 void model_reveal(struct estate *e, struct model_record *r);
-/* The primary has acknowledged it, or its commit. */
+/* Call when the primary has acknowledged the record, or the commit of its transaction. */
 void model_acknowledge(struct estate *e, struct model_record *r);
 /* The primary has given out an id for a new schema, or a new producer. */
 void model_new_schema_id(struct estate *e, int32_t id);
@@ -70,7 +70,7 @@ void model_new_producer_id(struct estate *e, int64_t id);
 int32_t model_mark(struct estate *e);
 /* A disaster has destroyed the cluster's copies of the records from this mark on. TOPIC_COUNT means all topics. */
 void model_destroy(struct estate *e, const struct site *s, enum topic topic, int32_t mark);
-/* The disks of one cluster are now those of another. */
+/* Call when one cluster has taken over the disks of another. */
 void model_move(struct estate *e, const struct site *from, const struct site *to);
 /* A preview has said that this partition will start at `start`. */
 void model_trim(struct estate *e, const struct site *s, enum topic topic, int32_t partition,
@@ -86,5 +86,5 @@ void model_check_committed(struct estate *e, enum topic topic, int32_t partition
 void model_check_drill(struct estate *e, const struct site *drill, uint32_t place, int32_t mark);
 /* After model_check(): NULL if consumers see the same on both clusters, and otherwise a difference. */
 const char *model_standby_difference(struct estate *e);
-/* For messages. */
+/* Describes the record for a failure message. */
 const char *model_describe(struct estate *e, const struct model_record *r);

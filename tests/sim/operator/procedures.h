@@ -35,7 +35,8 @@ void drill_misuse(struct estate *e, const struct site *drill);
 void recover_partitions(struct estate *e);
 /* Schedules an outage of the object store, which begins and ends within seconds. */
 void store_outage_soon(struct estate *e);
-/* Ends or cancels that outage. */
+/* Ends or cancels the store's outage. */
 void store_outage_end(struct estate *e);
-/* Waits for the end of that outage. If a partition got two histories, health must report that, and the operator accepts the loss. */
+/* Waits for the end of the store's outage. If a partition got two histories, health must report
+ * that, and the operator accepts the loss. */
 void store_outage_settle(struct estate *e);

@@ -19,7 +19,7 @@ bool run_put_back(struct estate *e)
     if (is_unseen) {
         site_power_off(e->standby, SITE_ALL);
     }
-    /* Without the command, records and ids must still be safe. */
+    /* Without `weir cluster restore`, records and ids must still be safe. */
     if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60)) {
         backup_start_with(e, e->primary, "cluster restore --yes");
     } else {

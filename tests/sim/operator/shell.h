@@ -8,17 +8,17 @@
 #include "tests/sim/command.h"
 #include "tests/sim/operator/estate.h"
 
-/* One attempt, without faults. */
+/* Runs the command once, without faults. */
 struct command_result shell_try(struct estate *e, const struct site *s, const char *line);
-/* Repeats it until it succeeds, and returns its output. */
+/* Repeats the command until it succeeds, and returns its output. */
 const char *shell_until(struct estate *e, const struct site *s, const char *line);
-/* The same for a step that changes something. Depending on the seed, the command is killed, nodes crash while it runs, and it is run
- * again after its success. */
+/* Like shell_until(), for a step that changes something. Depending on the seed, the command is
+ * killed, nodes crash while it runs, and it is run again after its success. */
 void shell_step(struct estate *e, struct site *s, const char *line);
 /* A step on the data directory of a stopped node, which may lose power meanwhile. */
 void shell_offline_step(struct estate *e, const struct site *s, int broker, const char *line);
 
 /* Waits until all nodes are voters of the metadata quorum. */
 void shell_await_voters(struct estate *e, const struct site *s);
-/* Also waits until `weir cluster health` succeeds. */
+/* Like shell_await_voters(), and waits until `weir cluster health` succeeds. */
 void shell_await_health(struct estate *e, const struct site *s);

@@ -51,7 +51,7 @@ static void apply_remedy(struct estate *e, const char *status, const char *topic
     } else if (has_loss || says(e, status, topic, "diverged") ||
                says(e, status, topic, "restored from a backup")) {
         save_and_delete(e, topic);
-    } else if (says(e, status, topic, "status 404: Schema")) { /* the primary has lost it */
+    } else if (says(e, status, topic, "status 404: Schema")) { /* the primary has lost the schema */
         (void)shell_try(e, e->standby, "link alter dr --skip schemas");
     }
 }

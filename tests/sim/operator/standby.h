@@ -3,11 +3,12 @@
 
 #include "tests/sim/operator/estate.h"
 
-/* "Prepare", unless there is a standby already. */
+/* Follows the manual's section "Prepare", unless a standby already exists. */
 void standby_prepare(struct estate *e);
-/* Waits until it has caught up, applies the manual's remedy to stopped mirrors, and checks both clusters against the model. */
+/* Waits until the standby has caught up, applies the manual's remedy to stopped mirrors, and checks
+ * both clusters against the model. */
 void standby_catch_up(struct estate *e);
 /* The applications move to the standby, which becomes the primary. Returns the old primary. There is no standby then. */
 struct site *standby_take_over(struct estate *e);
-/* "Go back": the old primary becomes the standby. */
+/* Follows the manual's section "Go back": the old primary becomes the standby. */
 void standby_reverse(struct estate *e, struct site *old);
