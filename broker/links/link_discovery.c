@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "broker/links/new_mirror.h"
 
-enum { CREATIONS_MAX = 250 }; /* in one round */
+enum { CREATIONS_MAX = 250 }; /* mirrors created per round */
 
 static void review_mirror(struct link_task *t, const struct reported_mirror *m)
 {

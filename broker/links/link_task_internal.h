@@ -19,7 +19,7 @@ enum {
     LINK_WAIT_TEXT_BYTES = 320,
 };
 
-/* As a pause: until link_round_wake() is called. */
+/* A pause that lasts until link_round_wake() is called. */
 #define LINK_IDLE UINT64_MAX
 
 /* What a round waits for, in order. A local round has only ROUND_ASKING_LEADERS and ROUND_STORING. */

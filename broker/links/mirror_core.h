@@ -3,14 +3,14 @@
 
 #include "broker/partition/partition.h"
 
-/* Before the partitions are opened. ERR_NOMEM. */
+/* Call before the partitions are opened. May return ERR_NOMEM. */
 enum err mirrors_open(struct core *c);
 void mirrors_partition_configured(struct partition *p);
-/* After the partitions have followed the image. */
+/* Call after the partitions have applied the new image. */
 void mirrors_image_changed(struct core *c, const struct image *old);
 void mirrors_turn(struct core *c);
 bool mirrors_turn_end(struct core *c);
-/* Also the release() hook. */
+/* Serves as both the stop() and the release() hook. */
 void mirrors_stop(struct core *c);
-/* After the partitions are closed. */
+/* Call after the partitions are closed. */
 void mirrors_free(struct core *c);

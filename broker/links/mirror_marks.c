@@ -68,7 +68,7 @@ static struct mirror_mark estimated(const struct partition *p)
     int64_t ms = record_ms > append_ms + CLOCK_SKEW_MS ? 0 : MIN(record_ms, append_ms);
 
     if (record != NULL && record->revision == record->epoch) {
-        ms = MAX(ms, record->state_ms); /* the topic was created then */
+        ms = MAX(ms, record->state_ms); /* the topic was created at state_ms */
     }
     return (struct mirror_mark){.offset = end, .wall_ms = ms};
 }

@@ -20,8 +20,8 @@
 #include <stdio.h>
 
 enum {
-    ATTEMPTS = 3,          /* before a difference or a failure is believed */
-    ADJACENT_SAMPLES = 16, /* after so many, the distance between samples doubles */
+    ATTEMPTS = 3,          /* a difference or a failure must occur this often before it counts */
+    ADJACENT_SAMPLES = 16, /* after this many samples, the distance between samples doubles */
     IDLE_US_MAX =
         2 * US_PER_S, /* how long a response waits for partitions that have no new records */
     READ_BYTES = 64 << 10,

@@ -118,7 +118,7 @@ static void listed(struct outbound_call *call, enum err e)
     list_for_each (&f->partitions, link) {
         struct mirror_partition *m = CONTAINER_OF(link, struct mirror_partition, place);
 
-        if (m->is_out_of_range) { /* a response has left it out */
+        if (m->is_out_of_range) { /* a response has omitted the partition */
             mirror_client_retry_after(m, KAFKA_OFFSET_OUT_OF_RANGE);
         }
     }

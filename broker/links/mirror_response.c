@@ -22,7 +22,7 @@ enum {
     BLOCKED_US_MAX = 2 * 1000 * 1000,
     BLOCKED_AGAIN_US_MAX = 50 * 1000,
     INVALID_DOUBTS = 3,
-    SOURCE_EPOCHS_MAX = 100 * 1000, /* in one log; each takes memory */
+    SOURCE_EPOCHS_MAX = 100 * 1000, /* the limit per log, because each epoch takes memory */
     REASON_BYTES = 300,
 };
 

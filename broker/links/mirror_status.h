@@ -19,7 +19,7 @@ struct mirror_status {
     int64_t end;      /* the records below this offset are committed here */
 
     int64_t source_start, source_end; /* the source's log start offset and high watermark */
-    int64_t source_age_ms;            /* since the source last confirmed both offsets */
+    int64_t source_age_ms;            /* the time since the source last confirmed both offsets */
     int64_t lag_records;              /* -1 if the source has not answered recently */
     int64_t lag_ms; /* the age of the oldest record that may be missing here; 0 without lag */
 

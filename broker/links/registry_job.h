@@ -28,7 +28,7 @@ struct registry_job {
     struct schema_write *writes;
     size_t write_count;
 
-    int status; /* these two are the only results of registry_job_get() */
+    int status; /* the status and the next field are the only results of registry_job_get() */
     struct bytes reply;
 };
 

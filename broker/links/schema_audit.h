@@ -11,9 +11,10 @@
 #include "schema/api_versions.h"
 #include "schema/registry_request.h"
 
-/* Kept between rounds, because a large registry takes several. Zeroed at first. */
+/* The audit's position. It is kept between rounds, because a large registry takes several rounds.
+ * Initially zero. */
 struct schema_audit_progress {
-    int64_t offset;  /* in the source's list of versions */
+    int64_t offset;  /* an index into the source's list of versions */
     uint64_t due_us; /* 0 until the list has been read once */
 };
 
@@ -30,7 +31,7 @@ struct schema_audit {
     struct registry_request_request request;
     struct registry_request_response response;
     const struct json_node *page;
-    size_t next; /* in `page` */
+    size_t next; /* an index into `page` */
     struct registry_version version;
     char link_subject[MISSING_SCHEMA_SCOPE_BYTES];
 };

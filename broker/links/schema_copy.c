@@ -28,7 +28,7 @@ enum {
     WRITE_US = 5 * US_PER_S,
     TOO_MANY_REQUESTS = 429,
     ID_IS_TAKEN = 42205, /* the registry's error code */
-    PROBE_VERSION = 4,   /* the first that lists Weir's feature */
+    PROBE_VERSION = 4,   /* the first request version whose response lists Weir's feature */
 };
 
 /* The reply that the copy waits for, in order. */
@@ -40,13 +40,13 @@ enum copy_state {
     COPY_READING_USES,    /* the subjects and versions that have the id */
     COPY_READING_VERSION, /* this state and the next two repeat for each version on the stack */
     COPY_WRITING_VERSION,
-    COPY_DELETING_VERSION, /* softly, as on the source */
+    COPY_DELETING_VERSION, /* a soft delete, as on the source */
     COPY_UPDATING_LIST,    /* updating the list of missing schemas */
 };
 
 /* A version that waits for its references. */
 struct pending_version {
-    struct pending_version *referrer; /* below it on the stack */
+    struct pending_version *referrer; /* the version below this one on the stack */
     struct pending_version *older;    /* the version that was read before it */
     struct registry_version v;
     int32_t links_done;

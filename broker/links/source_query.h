@@ -23,7 +23,8 @@ struct source_topic {
     int32_t *leaders; /* by partition; -1: none */
     bool is_denied;   /* the source says that the login lacks Read; only with `asks_rights` */
 
-    bool is_selected;                      /* set by the caller: the queries below cover it */
+    /* set by the caller to include the topic in the queries below */
+    bool is_selected;
     int64_t *offsets[SOURCE_OFFSET_KINDS]; /* by partition; -1: unknown */
     int64_t *sizes;                        /* by partition, in bytes; -1: unknown */
     const struct describe_configs_response_result *configs; /* NULL: unknown */
@@ -36,7 +37,7 @@ struct source_query {
 
     /* In done(): why the first of the awaited requests failed, or NULL. An error code for one topic is no failure. */
     const char *failure;
-    /* After source_list_topics(). */
+    /* Set by source_list_topics(). */
     int32_t *brokers, broker_count;
     struct source_topic *topics; /* without internal topics, sorted by name */
     int32_t topic_count;

@@ -30,7 +30,7 @@ enum {
 
 /* Kept from round to round. */
 struct seen_groups {
-    int64_t count;               /* in the last round without a failure */
+    int64_t count;               /* the number of groups in the last round without a failure */
     struct buf samples[SAMPLES]; /* ids, by their hash; empty: none */
 };
 
@@ -46,7 +46,7 @@ struct offset_sync {
     struct find_coordinator_request find;
     struct find_coordinator_response found;
     int next_sample;
-    int32_t next_broker, next_group; /* in context->source_brokers and `listed` */
+    int32_t next_broker, next_group; /* indexes into context->source_brokers and `listed` */
     int busy;                        /* how many of `groups` are being copied */
     int64_t group_count;
     struct group_sync groups[GROUPS_AT_ONCE];

@@ -49,7 +49,7 @@ struct schema_sync {
     struct kept_plan *kept; /* NULL during the retry */
     struct missing_schemas_retry retry;
     struct schema_audit audit;
-    size_t next; /* in job->writes */
+    size_t next; /* an index into job->writes */
     int busy;    /* how many of `writers` are pending */
     struct writer {
         struct step_task step;

@@ -18,14 +18,14 @@ enum {
 
 /* What the API function's rights check needs. It may be used on any thread. */
 struct registry_user {
-    const struct caller *caller; /* classified */
+    const struct caller *caller; /* access_classify() has been applied */
     const struct image *image;   /* has the ACLs */
 };
 
 struct registry_run {
     /* Set by the owner. */
     struct registry_core *registry;
-    uint64_t client; /* a hash */
+    uint64_t client; /* a hash that identifies the client */
     struct caller caller;
     struct bytes method, target, body;
     bool is_current; /* the image has every change that was acknowledged before the request began */

@@ -62,7 +62,7 @@ struct schema_comparison {
     const struct schema *reader, *writer; /* both must have the same format */
     bool reader_is_newer;                 /* affects only the descriptions: "added" or "removed" */
     bool is_lenient;                      /* JSON Schema's LENIENT policy */
-    int64_t steps;                        /* result, also after an error */
+    int64_t steps;                        /* the work that was done; set even after an error */
     int32_t finding_count;                /* result; 0 means compatible */
     struct schema_finding findings[SCHEMA_FINDINGS_MAX];
 };

@@ -8,9 +8,10 @@
 
 enum {
     SCHEMA_REFERENCE_DEPTH_MAX = 100,
-    SCHEMA_REFERENCED_MAX = 1000,          /* distinct versions, direct and indirect */
-    SCHEMA_LINKS_MAX = 20000,              /* references in a schema and in all of those */
-    SCHEMA_REFERENCED_BYTES_MAX = 16 << 20 /* their texts together */
+    SCHEMA_REFERENCED_MAX = 1000, /* distinct versions, direct and indirect */
+    /* references in a schema and in all schemas that it references */
+    SCHEMA_LINKS_MAX = 20000,
+    SCHEMA_REFERENCED_BYTES_MAX = 16 << 20 /* the total size of the referenced texts */
 };
 
 /* The format for AVRO, PROTOBUF or JSON. An empty or null name means AVRO, as in the REST API. NULL for any other name. */

@@ -14,7 +14,8 @@
 #define WIRE_FORMAT_KEY_HEADER   "__key_schema_id"
 #define WIRE_FORMAT_VALUE_HEADER "__value_schema_id"
 
-enum { WIRE_FORMAT_ID_BYTES = 5, WIRE_FORMAT_GUID_BYTES = 17 }; /* with the first byte */
+/* both sizes include the leading magic byte */
+enum { WIRE_FORMAT_ID_BYTES = 5, WIRE_FORMAT_GUID_BYTES = 17 };
 
 /* A key or value, taken apart. The slices point into the record. */
 struct wire_field {

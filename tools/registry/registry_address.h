@@ -17,8 +17,9 @@ enum { REGISTRY_URLS_MAX = 8 };
 struct registry_address {
     int url_count;                        /* 0: the cluster's own registry */
     struct bytes urls[REGISTRY_URLS_MAX]; /* of one registry; without a login and a final slash */
-    struct bytes authorization;           /* the value of that header; null without a login */
-    const char *ca_file;                  /* NULL: the system's trust store */
+    /* the Authorization header's value; null without a login */
+    struct bytes authorization;
+    const char *ca_file; /* NULL: the system's trust store */
 };
 
 /* A command that runs inside a broker always gets the cluster's registry. */

@@ -17,7 +17,7 @@ struct run {
     struct copy_plan plan;
     const struct copy_step *steps;  /* of the current batch */
     bool is_complete;               /* nothing has stopped the copy */
-    struct registry_progress whole; /* reports a batch as a part of its stage */
+    struct registry_progress whole; /* reports a batch's progress as part of the whole stage */
     size_t done_before, total;
 };
 

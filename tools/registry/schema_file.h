@@ -24,7 +24,7 @@ struct schema_files {
     struct cli *cli;
     struct registry_client *registry;
     struct schema_file *first; /* every file comes after those that it imports */
-    struct schema_file *root;  /* the last one */
+    struct schema_file *root;  /* the last file in the list */
 };
 
 /* Reads and parses `path`, which may be "-", as a schema for `subject`. The caller sets `cli` and `registry`. */

@@ -12,7 +12,7 @@ struct schema_lookup {
     struct cli *cli;
     struct registry_client *registry; /* NULL until it is open */
     struct registry_cache *cache;
-    bool has_failed; /* to open the registry */
+    bool has_failed; /* the registry could not be opened */
 };
 
 /* Uses the command's registry. It is opened by the first look-up, so a command that meets no schema ignores its settings. */

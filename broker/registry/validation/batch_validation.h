@@ -28,7 +28,7 @@ struct batch_validation {
     /* Private from here on. */
     enum batch_validation_state {
         BATCH_VALIDATION_ON_CORE,
-        BATCH_VALIDATION_QUEUED, /* after an earlier batch of the same client and partition */
+        BATCH_VALIDATION_QUEUED, /* waiting for an earlier batch of the same client and partition */
         BATCH_VALIDATION_IN_JOB,
         BATCH_VALIDATION_SYNCING, /* the batch was rejected, but this node's store may be outdated */
     } state;

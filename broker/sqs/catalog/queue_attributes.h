@@ -7,7 +7,7 @@
 #include "broker/sqs/catalog/queue_draft.h"
 
 enum queue_attribute {
-    /* The record does not have these, so the caller supplies their text. */
+    /* The queue's record does not store these attributes, so the caller supplies their text. */
     QUEUE_ATTRIBUTE_ARN,
     QUEUE_ATTRIBUTE_MESSAGES,
     QUEUE_ATTRIBUTE_MESSAGES_NOT_VISIBLE,

@@ -22,7 +22,7 @@ enum {
     HEADER_FRAMING_BYTES = 6,
 };
 
-/* Where an acquired record's acknowledgement is. */
+/* The position of an acquired record's acknowledgement. */
 struct source_slot {
     int64_t offset;
     int8_t *ack;

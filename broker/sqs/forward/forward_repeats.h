@@ -45,7 +45,7 @@ void forward_repeats_deinit(struct forward_repeats *r);
 void forward_repeats_invalidate(struct forward_repeats *r);
 
 struct repeat_query {
-    struct uuid queue;           /* its topic id */
+    struct uuid queue;           /* the queue's topic id */
     int64_t number;              /* forward_id_number() */
     int64_t offset, move_number; /* only for a move task; see move_id_number() */
     int64_t since_ms;    /* no forwarder wrote this record or a later one before this time */

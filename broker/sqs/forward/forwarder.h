@@ -38,7 +38,7 @@ struct forward_losses {
     uint64_t loaded_us, removed;
     int64_t group_start; /* a lower bound on the group's start offset */
     bool is_removed;     /* the subscription has left the image */
-    int64_t removed_end; /* the end of the log at that time */
+    int64_t removed_end; /* the end of the log when the subscription was removed */
 };
 
 /* What a forwarder is waiting for. */
@@ -91,7 +91,7 @@ struct forwarder {
     struct forward_claim claim;
     struct forward_losses losses;
     bool needs_release;     /* the forwarder may hold locks that it will not acknowledge */
-    bool found_nothing;     /* in the last fetch */
+    bool found_nothing;     /* the last fetch returned no records */
     bool is_state_deleted;  /* the group of a removed subscription is gone */
     bool is_image_current;  /* the image has every queue that existed at the last fetch */
     uint64_t not_before_us; /* the earliest time of the next fetch */

@@ -17,7 +17,7 @@ struct sqs_forwarders {
     struct forwarder_pool pool;
     struct list sources;
     uint64_t seed;
-    struct timer retry; /* after there was no memory for a source */
+    struct timer retry; /* retries after a source could not be allocated */
     bool is_released;
 };
 

@@ -108,7 +108,7 @@ struct queue_receive {
     enum kafka_error error;
     const struct queue_message *messages;
     int32_t count;
-    bool is_full; /* there are no messages because too many are in flight */
+    bool is_full; /* no messages were returned, because too many are in flight */
 
     /* Private to broker/sqs/route/. */
     struct core *core;
@@ -135,7 +135,7 @@ enum queue_settle_action {
 
 /* The leader's result for one receipt. */
 enum queue_outcome {
-    QUEUE_SETTLED,          /* done; for a delete also if the message was finished before */
+    QUEUE_SETTLED,          /* success; deleting an already finished message also succeeds */
     QUEUE_RECEIPT_UNKNOWN,  /* the queue never issued this receipt */
     QUEUE_RECEIPT_OUTDATED, /* FIFO: the visibility timeout of this receipt has ended */
     QUEUE_NOT_IN_FLIGHT,    /* change of visibility: the message is deleted, purged or expired */
@@ -147,7 +147,7 @@ struct queue_settle_entry {
     int32_t visibility_ms;        /* for QUEUE_CHANGE_VISIBILITY, counted from now */
 
     enum kafka_error error;
-    enum queue_outcome outcome; /* if there is no error */
+    enum queue_outcome outcome; /* valid only if there is no error */
 };
 
 struct queue_fanout;

@@ -33,7 +33,7 @@ struct attribute {
     enum sns_resource of;
     enum form form;
     const char *name;
-    const char *usual; /* a value that, like the empty one, stands for the default; may be NULL */
+    const char *usual; /* a value that selects the default, as the empty value does; may be NULL */
     const char *other;
 };
 

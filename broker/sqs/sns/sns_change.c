@@ -34,7 +34,7 @@ struct operation {
     const char *name;
     bool (*decide)(struct metadata *m, struct sns_change *c);
     enum sns_resource of;
-    enum acl_operation right; /* on the topic, checked first */
+    enum acl_operation right; /* the right needed on the topic, which is checked first */
     const char *if_missing;   /* the error if there is no such topic, or NULL */
 };
 

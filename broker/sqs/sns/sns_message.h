@@ -19,6 +19,6 @@ struct sns_message {
 struct sqs_failure sns_message_check_ids(const struct sqs_call *call,
                                          const struct sns_topic_record *topic,
                                          const struct sns_form *form, bool is_in_batch);
-/* The message has passed sns_message_check_ids(). */
+/* The message must have passed sns_message_check_ids(). */
 struct sqs_failure sns_message_read(struct sqs_call *call, const struct sns_topic_record *topic,
                                     const struct sns_form *form, struct sns_message *out);

@@ -17,7 +17,7 @@
 enum {
     STEPS_MAX = 1 << 22,
     NAME_BYTES_PER_STEP = 16,
-    STEPS_PER_PAIR = 8,      /* bounds the memory */
+    STEPS_PER_PAIR = 8,      /* charging steps for each pair also bounds the memory */
     STEPS_PER_PROBLEM = 256, /* a description takes long to format */
     SYMBOLS_LISTED_MAX = 5,
 };
@@ -32,7 +32,7 @@ struct place {
 
 struct pair {
     struct map_link link;
-    int32_t ids[2]; /* reader, writer */
+    int32_t ids[2]; /* the ids of the reader's and the writer's type */
     bool is_reported;
     struct bytes problem; /* null while the pair counts as compatible */
 };

@@ -30,7 +30,7 @@ enum {
 
 struct mismatch {
     int32_t depth; /* -1 if there is none */
-    bool is_open;  /* the returning calls still prepend to `path` */
+    bool is_open;  /* callers are still prepending to `path` as the recursion unwinds */
     char cause[CAUSE_BYTES_MAX];
     struct avro_path path;
 };
@@ -386,7 +386,7 @@ static const struct json_member *wrapper_member(const struct encoder *e,
                                                                                 : NULL;
 }
 
-/* Would a float or a double be shown as this very number? */
+/* Returns true if the number is unchanged after it is stored as a float or double and printed. */
 static bool keeps_number(const struct avro_type *t, const struct json_node *json)
 {
     const double value = t->kind == AVRO_FLOAT ? to_float(json) : json_tree_to_double(json);

@@ -6,7 +6,7 @@
 enum {
     AVRO_DECIMAL_DIGITS_MAX =
         150, /* the limit on the digits, and on the scale, of a decimal that is shown as a number */
-    AVRO_DECIMAL_BYTES_MAX = 64, /* enough for those digits and a sign */
+    AVRO_DECIMAL_BYTES_MAX = 64, /* enough for a decimal's maximum number of digits and its sign */
 };
 
 struct avro_logical_text {
@@ -21,7 +21,7 @@ struct bytes avro_time_format(const struct avro_type *t, int64_t value,
                               struct avro_logical_text *out);
 /* False if the text is invalid, is out of range, or has more precision than the type. */
 bool avro_time_parse(const struct avro_type *t, struct bytes text, int64_t *out);
-/* A valid text, for messages. */
+/* Returns an example of a valid value, for error messages. */
 const char *avro_time_example(const struct avro_type *t);
 
 /* avro_decimal.c: formats a big-endian two's complement value as a JSON number. Null if it is empty or has too many digits. */

@@ -16,7 +16,8 @@
 enum {
     /* A record in a union takes four levels. The innermost type may have properties and a default. */
     JSON_DEPTH_MAX = 4 * (SCHEMA_NESTING_MAX + 1) + SCHEMA_NESTING_MAX,
-    REFERENCES_MAX = 4096,                            /* direct and indirect */
+    /* counts both direct and indirect references */
+    REFERENCES_MAX = 4096,
     REFERENCED_BYTES_MAX = 4 * SCHEMA_TEXT_BYTES_MAX, /* of their texts together */
     CAUSE_BYTES_MAX = 256,
 };

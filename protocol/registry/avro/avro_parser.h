@@ -27,7 +27,7 @@ struct avro_parser {
     struct avro_type *types, **types_end;          /* all other types */
     struct avro_use *uses, **uses_end;
     int32_t definition_count;
-    int32_t first_own_id; /* the definitions before it come from references */
+    int32_t first_own_id; /* definitions with lower ids come from references */
 };
 
 /* Sets the error's reason: the line of `json`, the place, and the text. */

@@ -76,7 +76,7 @@ static enum err find_locally(void *state, struct bytes context, const struct sch
     return entry == NULL ? ERR_NOT_FOUND : registry_version_text(&entry->v, out);
 }
 
-/* Null if the schema does not parse. */
+/* Returns the normalized text, or null if the schema does not parse. */
 static struct bytes normalized(struct arena *scratch, const struct registry_contents *contents,
                                const struct registry_version *v)
 {

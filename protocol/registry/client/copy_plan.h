@@ -39,9 +39,9 @@ struct copy_scope {
     bool has_work;         /* a version or a config changes in this scope */
     bool is_unlocked;      /* the scope is in IMPORT mode during the copy */
     struct bytes config;   /* the body for PUT /config; null: no change */
-    struct bytes old_mode; /* the destination's own; null: none */
+    struct bytes old_mode; /* the destination's mode before the copy; null if none was set */
     struct bytes new_mode;
-    int32_t reserved_id;  /* contexts: an id to reserve, or 0 */
+    int32_t reserved_id;  /* for a context: an id to reserve, or 0 */
     bool has_placeholder; /* contexts: an earlier copy left COPY_PLACEHOLDER_SUBJECT */
 };
 

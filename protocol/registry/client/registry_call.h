@@ -29,7 +29,7 @@ struct registry_call {
 
     int status;                   /* the HTTP status */
     struct bytes text;            /* the reply */
-    const struct json_node *json; /* the same, parsed; never NULL if the status is 200 */
+    const struct json_node *json; /* the parsed reply; never NULL if the status is 200 */
     int32_t error_code;           /* such as 40401; the status if the reply has none; 0 after 200 */
     struct bytes message;         /* the error message; not safe to print to a terminal */
 };
@@ -110,11 +110,11 @@ enum err registry_parse_reply(struct arena *arena, struct registry_call *call);
 struct registry_server {
     struct http_client *http;
     struct bytes url;           /* without a login and a final slash */
-    struct bytes authorization; /* the value of that header; null without a login */
+    struct bytes authorization; /* the Authorization header's value; null without a login */
     const char *ca_file;        /* ca_file and ca_text are as in struct http_call */
     struct bytes ca_text;
     uint32_t timeout_ms;
-    struct buf *body; /* reused for each reply; its limit is the reply's */
+    struct buf *body; /* reused for each reply; the buffer's limit bounds the reply's size */
 };
 
 /* Sends one request over HTTP. call->status is 0 if nothing arrived. Errors as http_client_send() and registry_take_reply(). */

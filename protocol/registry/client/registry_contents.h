@@ -11,8 +11,9 @@
 struct registry_scope {
     struct map_link link;
     struct bytes name;
-    struct bytes config; /* its own, as the JSON object of GET /config; null if it has none */
-    struct bytes mode;   /* its own; null if it has none */
+    /* the scope's own config, as the JSON object of GET /config; null if none is set */
+    struct bytes config;
+    struct bytes mode;   /* the scope's own mode; null if none is set */
     int32_t highest_id;  /* contexts: the highest id ever given, as far as it is known */
     int32_t any_id;      /* contexts: the id of one version; -1 if there is none */
     int32_t latest;      /* subjects: the highest version, even if deleted; 0 if there is none */

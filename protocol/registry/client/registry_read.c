@@ -18,7 +18,8 @@ struct reading {
     struct registry_reader *reader;
     struct registry_contents *contents;
     struct arena scratch;
-    bool with_deleted;                    /* which list the current batch reads */
+    /* the current batch reads the list that includes deleted versions */
+    bool with_deleted;
     struct version_list *live;            /* by the scope's index */
     ARRAY_OF(struct schema_link) missing; /* versions that GET /schemas did not return */
 };

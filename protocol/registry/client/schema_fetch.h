@@ -31,7 +31,7 @@ enum err schema_fetch_parse(struct registry_client *r, struct arena *arena,
                             const struct registry_version *v, const struct schema **out);
 
 struct subject_list {
-    struct bytes *at; /* sorted, each once */
+    struct bytes *at; /* sorted, without duplicates */
     size_t count, capacity;
 };
 
@@ -40,7 +40,7 @@ enum err schema_fetch_subjects(struct registry_client *r, struct arena *arena, s
                                bool with_deleted, struct subject_list *out);
 
 struct version_list {
-    int32_t *at; /* ascending, each once */
+    int32_t *at; /* ascending, without duplicates */
     int32_t count;
 };
 

@@ -22,7 +22,8 @@ struct pair {
     struct map_link link;
     struct shape *writer, *reader;
     struct pair *next_deferred;
-    int32_t compared_in, reported_in, needs_report_in; /* numbers of passes */
+    /* each field is the number of a comparison pass */
+    int32_t compared_in, reported_in, needs_report_in;
     bool is_open, is_assumed, is_incompatible, is_deferred;
 };
 
@@ -40,7 +41,7 @@ bool compare_kinds(struct comparer *k, const struct sides *at)
                            shape_name(at->writer), k->writer, shape_name(at->reader), k->reader);
 }
 
-/* The reader may exclude only what the writer excluded. */
+/* Compares the keyword `not`: the reader may exclude only values that the writer excludes. */
 static bool compare_negations(struct comparer *k, const struct sides *at)
 {
     const struct schema_path path = {.outer = at->path, .keyword = "not"};

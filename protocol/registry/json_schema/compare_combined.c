@@ -13,7 +13,7 @@ enum {
 struct matching {
     const struct sides *at;
     struct slot {
-        int32_t partner; /* the writer's part that this part of the reader has */
+        int32_t partner; /* the writer's part that is matched with this part of the reader */
         int32_t seen_in; /* the last search that tried to reassign this part, from 1 */
     } * slots;
     int32_t next; /* where the search for a free part begins */

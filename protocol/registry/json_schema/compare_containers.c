@@ -49,7 +49,7 @@ static const struct container arrays = {
 /* How one side treats a property or item that it does not declare. */
 struct content_model {
     bool is_open;
-    const struct subschema *cover; /* if it is partially open */
+    const struct subschema *cover; /* set only if the content model is partially open */
 };
 
 static const struct container *container_of(const struct sides *at)

@@ -12,7 +12,7 @@ struct comparer {
     struct schema_comparison *result;
     struct arena *scratch;
     const char *writer, *reader; /* "the old schema" and "the new schema", in either order */
-    struct schema_search search; /* its steps limit all the work */
+    struct schema_search search; /* its step budget limits the whole comparison */
     enum err err;
     struct shapes shapes;
     struct map pairs; /* the verdicts on shapes that references lead to */

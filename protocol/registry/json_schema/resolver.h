@@ -12,7 +12,7 @@
 struct schema_place {
     struct map_link link;
     const struct json_node *json;
-    struct schema_resource *resource; /* the innermost one that contains it */
+    struct schema_resource *resource; /* the innermost resource that contains the value */
     struct subschema *subschema;      /* set by the compiler */
     struct schema_place *next;        /* in the compiler's queue */
 };
@@ -20,7 +20,7 @@ struct schema_place {
 /* A URI or an anchor by which a place can be reached. */
 struct resolver_name {
     int32_t scope; /* a resource's number for its anchors; a document's, negated, for URIs */
-    int32_t order; /* in which the names were added */
+    int32_t order; /* the order in which the names were added */
     struct bytes text;
     struct schema_place *place;
 };

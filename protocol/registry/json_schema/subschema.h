@@ -113,7 +113,7 @@ struct rule {
         struct {
             const struct json_node **sorted; /* const, enum and required */
             int32_t sorted_count;
-            int64_t heaviest; /* the largest json_schema_weight() among them */
+            int64_t heaviest; /* the largest json_schema_weight() of the sorted values */
         };
     };
 };

@@ -13,7 +13,7 @@ static bool spend_on_text(struct validator *v, size_t bytes)
     return validator_spend(v, 1 + (int64_t)bytes / JSON_SCHEMA_STEP_BYTES);
 }
 
-/* The comparisons of a binary search. */
+/* Returns how many comparisons a binary search of `count` items needs. */
 static int64_t probes(int32_t count)
 {
     return 32 - __builtin_clz((uint32_t)count | 1);

@@ -11,11 +11,11 @@
 struct validator {
     const struct json_schema *schema;
     struct arena *scratch;
-    struct schema_search search; /* its steps limit all the work */
+    struct schema_search search; /* its step budget limits the whole validation */
     enum err err;
     struct mismatch mismatch;
     int32_t nesting;  /* of the subschemas being applied */
-    int32_t trials;   /* how many of them are alternatives */
+    int32_t trials;   /* how many of the subschemas being applied are alternatives */
     struct buf marks; /* a stack of flags: which items or members of a value have been evaluated */
     struct map results; /* of references that were costly to check within an alternative */
 };

@@ -14,9 +14,10 @@ enum { STEPS_MAX = 1 << 24, STEPS_PER_MEMBER = 2 };
 struct pair {
     struct map_link link;
     const struct protobuf_type *writer, *reader;
-    struct pair *user;                 /* the pair whose field or nested type led here */
-    const struct protobuf_field *used; /* that field in the reader; NULL for a nested type */
-    bool is_reported;                  /* `used` has a finding */
+    struct pair *user; /* the pair whose field or nested type led here */
+    /* the reader's field that led here; NULL for a nested type */
+    const struct protobuf_field *used;
+    bool is_reported; /* `used` has a finding */
 };
 
 struct comparer {
@@ -24,7 +25,7 @@ struct comparer {
     struct arena *scratch;
     struct protobuf_list queue;
     struct map queued;
-    struct pair *pair; /* being compared */
+    struct pair *pair; /* the pair that is being compared */
 };
 
 static bool is_pair(const struct map_link *link, const void *key)

@@ -166,7 +166,7 @@ static void read_fields(struct descriptor_reader *d, struct bytes encoded,
         protobuf_list_add(d->arena, &oneof->fields, field);
     }
     for (int32_t i = 0; i < oneofs.count;
-         i++) { /* those of proto3's optional fields are empty now */
+         i++) { /* the oneofs of proto3's optional fields are empty now */
         oneof = oneofs.at[i];
         protobuf_list_add(d->arena, &message->oneofs, oneof->fields.count > 0 ? oneof : NULL);
     }

@@ -19,8 +19,9 @@ struct protobuf_lexer {
     struct bytes source;
     size_t at, line_start; /* offsets in `source` */
     int32_t line;
-    bool has_places;     /* errors name a line; false for generated text */
-    bool allows_hyphens; /* in names; Confluent stores such schemas, which no compiler accepts */
+    bool has_places; /* errors name a line; false for generated text */
+    /* names may have hyphens; Confluent stores such schemas, although no compiler accepts them */
+    bool allows_hyphens;
     enum err err;
 
     /* The current token. */

@@ -10,7 +10,7 @@
 enum {
     STEPS_MAX = 20 * 1000 * 1000, /* a step is one search in one file */
     NAME_BYTES_PER_STEP = 64,     /* a longer name counts as several steps */
-    STEPS_PER_DEPENDENCY = 4,     /* to sort the lists of all references */
+    STEPS_PER_DEPENDENCY = 4,     /* the cost of sorting the lists of all references */
     DEPENDENCY_LIST_BYTES_MAX = 64 << 20,
 };
 

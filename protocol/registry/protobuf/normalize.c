@@ -7,7 +7,7 @@
 
 #include "protocol/registry/protobuf/lexer.h"
 
-enum { EXPONENT_MAX = 400 }; /* beyond any double */
+enum { EXPONENT_MAX = 400 }; /* larger than the exponent of any double */
 
 struct decimal {
     uint8_t *digits;

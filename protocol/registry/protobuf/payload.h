@@ -37,7 +37,7 @@ struct protobuf_readings {
 /* Reads the indexes and removes them from `payload`. There is at least one reading. ERR_MALFORMED. */
 enum err protobuf_read_indexes(const struct protobuf_file *file, struct bytes *payload,
                                struct protobuf_readings *out);
-/* Leaves the readings that `body` fits best. */
+/* Keeps only the readings that fit `body` best. */
 void protobuf_keep_best(struct protobuf_readings *readings, struct bytes body);
 /* Writes the indexes of the message called `name`, with or without its package; null selects the first. ERR_MALFORMED. */
 enum err protobuf_write_indexes(const struct protobuf_file *file, struct bytes name,

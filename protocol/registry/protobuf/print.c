@@ -18,7 +18,7 @@ struct printer {
     bool normalizes;
     bool is_in_line; /* the current line has been indented */
     int32_t depth;
-    enum err err; /* sticky */
+    enum err err; /* the first error, which is never cleared */
 };
 
 static void print_body(struct printer *p, const struct protobuf_type *type);

@@ -69,7 +69,7 @@ enum protobuf_well_known {
 
 enum protobuf_option_kind {
     PROTOBUF_OPTION_STRING, /* `text` is the unescaped string */
-    PROTOBUF_OPTION_BYTES,  /* the same, for the default of a bytes field */
+    PROTOBUF_OPTION_BYTES,  /* like PROTOBUF_OPTION_STRING, for the default of a bytes field */
     PROTOBUF_OPTION_WORD,   /* `text` is a number, a boolean or an enum value, as written */
     PROTOBUF_OPTION_MAP,    /* { a: 1 }; the `items` have distinct names */
     PROTOBUF_OPTION_LIST,   /* [1, 2]; the names of the `items` are unused */
@@ -89,7 +89,7 @@ struct protobuf_option {
 struct protobuf_oneof {
     struct bytes name;
     struct protobuf_list fields, options;
-    int32_t index; /* in its message */
+    int32_t index; /* the position within the message */
 };
 
 /* A field or an extension. An enum value is one too, with only a name, a number and options. */
@@ -107,7 +107,7 @@ struct protobuf_field {
     enum protobuf_kind kind;
     enum protobuf_label label; /* as written; a map is repeated */
     bool declares_type;        /* written as a map or a group */
-    bool is_packed;            /* linked */
+    bool is_packed;            /* set by the linker */
     bool has_presence;         /* linked: a zero value differs from an absent one */
 };
 
@@ -185,9 +185,9 @@ struct protobuf_file {
     struct protobuf_list imports, services;
     struct protobuf_type top;
 
-    /* Linked. */
+    /* The linker sets the following fields. */
     struct protobuf_list symbols;      /* sorted by full name */
-    struct protobuf_list dependencies; /* a protobuf_import for each direct and indirect one */
+    struct protobuf_list dependencies; /* a protobuf_import for each direct and indirect import */
     struct bytes unresolved; /* a field type that was not found, here or in a dependency */
 };
 

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 
-enum { TRACKED_REQUIRED_MAX = 63 }; /* per message, as bits of a word */
+enum { TRACKED_REQUIRED_MAX = 63 }; /* required fields tracked per message, one bit each */
 
 struct observations {
     bool may_lack_required, has_unknown_fields;
