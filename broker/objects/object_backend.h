@@ -27,7 +27,7 @@ struct object_store_ops {
     void (*free)(struct object_driver *d);
 };
 
-/* node_options.object_backend: replaces the store of the settings. */
+/* node_options.object_backend: replaces the configured object store. */
 struct object_backend {
     enum err (*open)(const struct object_backend *b, struct core *c, struct object_driver **out);
 };

@@ -192,7 +192,7 @@ TEST(the_parts_of_combinations_are_paired_in_any_order)
          false},
         {"{'allOf':[" STRING "]}", "{'allOf':[{'const':'a'}," STRING "]}",
          "PRODUCT_TYPE_EXTENDED #/", "", false},
-        /* The first choice for the first part must be taken back. */
+        /* The matching must backtrack from its first partner for the first alternative. */
         {"{'anyOf':[{'enum':[1]},{'enum':[2]}]}", "{'anyOf':[{'enum':[1,2]},{'enum':[1,3]}]}", "",
          "COMBINED_TYPE_SUBSCHEMAS_CHANGED #/", false},
         {"{'type':['null','object']}", "{'type':['null','object'],'properties':{'a':" NIL "}}",

@@ -105,7 +105,7 @@ struct avro_type {
 struct avro_schema {
     struct schema base;
     struct avro_type *root;
-    struct avro_type **definitions; /* of named types, by id */
+    struct avro_type **definitions; /* the definitions of the named types, indexed by id */
     struct avro_names defined;      /* their full names */
 
     const struct json_node *json;

@@ -162,7 +162,8 @@ struct protobuf_type {
     int32_t required_count;
     struct protobuf_list by_number, by_name, by_json_key; /* the fields, sorted */
     struct protobuf_list messages,
-        explicit_messages; /* nested, with and without the implicit ones */
+        /* the nested messages; the second list omits those that a map or group declares */
+        explicit_messages;
 };
 
 /* A declaration that other declarations can name: a type or an extension. */
