@@ -41,7 +41,7 @@ static int add_group(struct cli *c, struct cli_table *t, struct bytes group, boo
         !bytes_equal(d.topic.name, arena_format(c->arena, "dlq.%.*s", BYTES_ARG(group)))) {
         *may_share = true;
     }
-    if (d.pending > 1) { /* compaction may have removed some of them */
+    if (d.pending > 1) { /* compaction may have removed some dead letters */
         (void)dead_letters_check_policy(c, d.topic.name, "warning: the counts may be too high: ");
     }
     cli_cell(t, group);
@@ -120,8 +120,8 @@ static int add_row(void *context, const struct consumed *record, const struct de
     cli_cell(s->table, cell_of(s, letter->topic));
     cli_cell_number(s->table, letter->partition);
     cli_cell_number(s->table, letter->offset);
-    group_cell(s->table, record->timestamp_ms);
-    group_cell(s->table, letter->delivery_count);
+    cli_cell_known(s->table, record->timestamp_ms);
+    cli_cell_known(s->table, letter->delivery_count);
     cli_cell(s->table, cell_of(s, record_json_shown_key(&json)));
     cli_cell(s->table, cell_of(s, record_json_shown_value(&json)));
     cli_cell(s->table, cell_of(s, letter->message));

@@ -81,7 +81,7 @@ static struct partition_cursor records_from(const struct topic_side *side, int32
                                      .reading = READ_COMMITTED};
 }
 
-/* Returns NULL if appending the missing records gives the source exactly this cluster's. */
+/* Returns NULL if appending the missing records gives the source exactly this cluster's records. */
 static const char *doubt_about(const struct returning_topic *t, int32_t index, int64_t copy_end)
 {
     if (t->local.starts[index].offset > copy_end) {
@@ -231,9 +231,9 @@ static bool copy_topic(struct returning_topic *t, struct cli *source, struct cli
 
     e = e == OK && !cli_has(t->cli, CLI_OPT_DRY_RUN) ? append_missing(t) : e;
     cli_cell(table, t->mirror->name);
-    link_cell_number(table, t->is_counted ? t->present : -1);
+    cli_cell_known(table, t->is_counted ? t->present : -1);
     cli_cell_number(table, t->appended);
-    link_cell_number(table, t->is_counted ? MAX(t->missing - t->appended, (int64_t)0) : -1);
+    cli_cell_known(table, t->is_counted ? MAX(t->missing - t->appended, (int64_t)0) : -1);
     link_cell_text(table, e == OK ? BYTES("") : arena_format(t->cli->arena, "%s", err_reason()));
     arena_deinit(&t->scratch);
     arena_deinit(&t->arena);

@@ -21,7 +21,8 @@ enum {
 struct cutover {
     struct link_wait wait;
     struct alter_mirrors_response_topics accepted;
-    bool waits_for_link; /* to end, because the source may have topics without a mirror */
+    /* wait until the whole link ends, because the source may have topics without a mirror */
+    bool waits_for_link;
     bool was_cancelled;
 };
 
@@ -35,7 +36,7 @@ static bool is_writable(const struct describe_links_response_mirror *m)
     return link_mirror_has_ended(m);
 }
 
-/* Says why the first source topic without a mirror has none. May be empty. */
+/* Returns why the first unmirrored source topic has no mirror. May be empty. */
 static struct bytes unmirrored_topic(const struct describe_links_response_link *link)
 {
     const struct describe_links_response_step *step = link_find_step(link, "topics");
@@ -43,7 +44,7 @@ static struct bytes unmirrored_topic(const struct describe_links_response_link *
     return step != NULL && step->notes.len > 0 ? step->notes.at[0] : BYTES("");
 }
 
-/* Never empty. */
+/* Returns why the promotion is still waiting. The text is never empty. */
 static struct bytes reason_to_wait(struct arena *arena,
                                    const struct describe_links_response_mirror *m)
 {
@@ -122,14 +123,14 @@ static int print_topics(struct cli *c, const struct describe_links_response_link
 
         cli_cell(t, m->name);
         cli_cell(t, m->state);
-        link_cell_number(t, lag.records);
-        link_cell_number(t, lag.contact_age_ms);
+        cli_cell_known(t, lag.records);
+        cli_cell_known(t, lag.contact_age_ms);
         link_cell_text(t, link_mirror_message(c->arena, m));
     }
     return cli_table_end(t);
 }
 
-/* What the link could not copy matters most when it stops copying. */
+/* Prints what the link could not copy, which the user must know before copying stops. */
 static void print_notes(struct cli *c, const struct describe_links_response_link *link)
 {
     (void)fflush(cli_out(c));
@@ -189,10 +190,12 @@ static int try_promotion(struct cli *c)
     CLI_TRY(print_current(c, &link));
     const struct bytes obstacle = obstacle_of(c, &link);
 
-    return obstacle.at == NULL
-               ? cli_fail(c, CLI_OK, "dry run: nothing was changed")
-               : cli_fail(c, CLI_CHECK, "dry run: a promotion would not complete, because %.*s",
-                          BYTES_ARG(obstacle));
+    if (obstacle.at == NULL) {
+        cli_note(c, "dry run: nothing was changed");
+        return CLI_OK;
+    }
+    return cli_fail(c, CLI_CHECK, "dry run: a promotion would not complete, because %.*s",
+                    BYTES_ARG(obstacle));
 }
 
 static int print_accepted(struct cli *c, const struct cutover *u,
@@ -317,7 +320,8 @@ int command_link_failover(struct cli *c)
     }
     cli_note(c, "schemas that the link has not copied will be missing");
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
-        return cli_fail(c, CLI_OK, "dry run: nothing was changed");
+        cli_note(c, "dry run: nothing was changed");
+        return CLI_OK;
     }
     CLI_TRY(cli_confirm(c,
                         "Stop copying for good, and make the topics writable without the records "

@@ -10,8 +10,10 @@
 #include "protocol/registry/schema_format.h"
 
 enum {
-    AVRO_NAME_BYTES_MAX = 1024,              /* of a full name, field name, symbol or alias */
-    AVRO_DEPTH_MAX = 4 * SCHEMA_NESTING_MAX, /* of a walk that follows names and references */
+    /* the longest full name, field name, symbol or alias */
+    AVRO_NAME_BYTES_MAX = 1024,
+    /* the depth limit of a walk that follows names and references */
+    AVRO_DEPTH_MAX = 4 * SCHEMA_NESTING_MAX,
 };
 
 enum avro_kind {
@@ -103,7 +105,7 @@ struct avro_type {
 struct avro_schema {
     struct schema base;
     struct avro_type *root;
-    struct avro_type **definitions; /* of named types, by id */
+    struct avro_type **definitions; /* the definitions of the named types, indexed by id */
     struct avro_names defined;      /* their full names */
 
     const struct json_node *json;
