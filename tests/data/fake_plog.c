@@ -217,6 +217,12 @@ void store_compaction_limit(struct store *s, double io_bytes_per_second)
     (void)io_bytes_per_second;
 }
 
+void store_announce_appends(struct store *s, uint64_t cores)
+{
+    (void)s;
+    (void)cores;
+}
+
 void plog_want_written(struct plog *l)
 {
     l->wants_written = true;
