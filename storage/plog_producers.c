@@ -189,7 +189,7 @@ static void write_end(struct plog *l, const struct spill_job *j, enum err e)
     const size_t count = e == OK ? producers_spill_end(l->producers, &j->spill) : 0;
 
     if (is_above(s, SPILL_PERCENT)) {
-        account_of(s)->evictions += count;
+        s->config.memory[MEMORY_PRODUCERS].evictions += count;
     }
     l->spill.write_after_us = e == OK ? 0 : s->now_us + CHECK_US;
     l->spill.has_failed = e != OK && j->spill.batches.len > 0;
