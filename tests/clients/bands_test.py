@@ -5,6 +5,7 @@
     bands_test.py 10000000    so many delayed records; also checks memory and lateness, which needs a quiet machine
 """
 import glob
+import os
 import random
 import sys
 import time
@@ -151,6 +152,26 @@ def duplicates_are_skipped_after_a_crash_too(node):
         assert sum(1 for _ in client.batches("once", 0)) == 5
 
 
+def ids_outlive_their_records(node):
+    def index_bytes():
+        return sum(map(os.path.getsize, glob.glob(f"{node.data}/data/topics/trimmed/*/*.lanes")))
+
+    with Client(node.at) as client:
+        topic_id = create(client, "trimmed", **{"weir.queue.dedup.ms": "3600000"})
+    with Member(node.at, "trimmed", topic_id) as member:
+        for headers, kept in ([{"weir-id": "a"}], 0), ([{}], 0), ([{"weir-id": "b"}, {}], 1):
+            before = index_bytes()
+            send(member, "trimmed", jobs(headers))
+            member.trim("trimmed", 0, next_offsets(member)[-1] + 1 - kept)
+            if headers[0]:
+                until(lambda size=before: index_bytes() > size, "the ids on disk")
+    node.kill9()
+    node.start()
+    with Member(node.at, "trimmed", topic_id) as member:
+        offset = send(member, "trimmed", jobs([{"weir-id": name} for name in "abc"]))
+        assert next_offsets(member) == [offset + 2]
+
+
 def only_a_purge_drops_scheduled_jobs(node):
     def scheduled(queue):
         return rows(node.at, "share", "status", queue)[0]["scheduled"]
@@ -168,7 +189,7 @@ def main():
     tests = Tests()
     for test in (invalid_headers_and_settings_are_refused_by_name, the_state_topic_keeps_its_number_of_partitions,
                  a_high_priority_overtakes_the_backlog, delayed_records_cost_no_memory_and_hold_nothing_up,
-                 duplicates_are_skipped_after_a_crash_too, only_a_purge_drops_scheduled_jobs):
+                 duplicates_are_skipped_after_a_crash_too, ids_outlive_their_records, only_a_purge_drops_scheduled_jobs):
         with Node() as node:
             tests.test(test, node)
     tests.end()

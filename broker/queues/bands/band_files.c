@@ -147,13 +147,15 @@ enum err band_files_look_up(struct env *env, const char *dir, struct band_lookup
 
 /* ---- loading ---- */
 
+/* Blocks may be missing below the log start, because a block without ids is not written once its records are deleted. */
 static bool fits(const struct band_files *files, const struct band_summary *s)
 {
     const struct band_block *blocks = (const struct band_block *)(const void *)files->blocks.at;
     size_t count = files->blocks.len / sizeof(*blocks);
+    const int64_t previous_end = count == 0 ? INT64_MIN : blocks[count - 1].summary.end;
 
     return s->end <= files->log_end &&
-           (count == 0 ? s->after <= files->log_start : s->after == blocks[count - 1].summary.end);
+           (s->after == previous_end || (s->after > previous_end && s->after <= files->log_start));
 }
 
 static enum err keep_block(struct band_files *files, const struct band_block *b)
@@ -162,6 +164,9 @@ static enum err keep_block(struct band_files *files, const struct band_block *b)
 
     if (!fits(files, &b->summary)) {
         return ERR_CORRUPT;
+    }
+    if (b->summary.after <= files->log_start) {
+        files->blocks.len = 0; /* of the earlier blocks, only the ids are needed */
     }
     TRY(buf_add(&files->blocks, (struct bytes){(const uint8_t *)&kept, sizeof(kept)}));
     return band_saved_ids_add(&files->saved_ids, b, &files->rules);

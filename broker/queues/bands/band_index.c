@@ -240,6 +240,25 @@ static bool scan(struct band_index *x)
     return x->table.end < end;
 }
 
+/* The ids of deleted records cannot be read from the log again, so their blocks are sealed, and stay until they are written. Returns the
+ * offset below which blocks may be dropped. */
+static int64_t keep_unwritten_ids(struct band_index *x, int64_t log_start)
+{
+    struct band_table *t = &x->table;
+
+    for (size_t i = x->saved; i < band_table_count(t); i++) {
+        const struct band_block *b = band_table_at(t, i);
+
+        if (b->summary.first < log_start && band_id_count(b->detail) > 0) {
+            if (i == band_table_count(t) - 1) {
+                band_table_seal(t);
+            }
+            return b->summary.first;
+        }
+    }
+    return log_start;
+}
+
 static void follow_log_start(struct band_index *x)
 {
     int64_t start = plog_start(x->partition->log);
@@ -249,9 +268,12 @@ static void follow_log_start(struct band_index *x)
         band_index_unload(x);
         return;
     }
+    /* If records were deleted before they were indexed, all blocks go, so that the table does not claim to cover the gap. */
+    const int64_t needed = start > x->table.end ? start : keep_unwritten_ids(x, start);
+
     x->needs_wake = x->needs_wake || start > x->table.end;
     band_table_skip_to(&x->table, start);
-    size_t dropped = band_table_drop_below(&x->table, start);
+    size_t dropped = band_table_drop_below(&x->table, needed);
     x->saved -= MIN(dropped, x->saved);
     if (band_table_count(&x->table) == 0) {
         x->table.from = x->table.sealed_end = MIN(start, x->table.end);
