@@ -10,17 +10,27 @@ enum {
     SMALL_WAIT_BYTES = 64 << 10, /* a fetch of about 50 partitions */
     LARGE_WAITS_PERCENT = 88,
     LARGE_WAITS_END_PERCENT = 94,
+    ALWAYS_ADMITTED_PART = 16, /* of the memory for state */
 };
+
+/* Stored state can exceed its memory after a failover or an upgrade, which leaves connections only their small minimum. Clients and
+ * the operator must still get in, so some connections are admitted at the cost of the buffers. */
+static bool is_full(const struct memory_account *a, int percent)
+{
+    return memory_excess(a, percent) > 0 &&
+           memory_budget_used(a->budget, a->kind) >
+               a->budget->state_bytes / ALWAYS_ADMITTED_PART / 100 * (size_t)percent;
+}
 
 struct memory_account *connection_memory_lacking(struct core *c, struct connection_cost cost,
                                                  int percent)
 {
     struct memory_account *plain = &c->memory[MEMORY_CONNECTIONS], *tls = &c->memory[MEMORY_TLS];
 
-    if (memory_excess(plain, percent) > 0) {
+    if (is_full(plain, percent)) {
         return plain;
     }
-    return cost.has_tls && memory_excess(tls, percent) > 0 ? tls : NULL;
+    return cost.has_tls && is_full(tls, percent) ? tls : NULL;
 }
 
 static void charge(struct memory_account *a, size_t bytes, const struct env_address *peer)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Floods of offsets, groups, assignments, transactional ids and partitions in a cgroup: each is refused, reported and survived."""
+import contextlib
 import itertools
 import signal
 
@@ -153,8 +154,25 @@ def full_brokers_take_over_the_groups_of_a_dead_one():
         assert all(len(patiently(at_coordinator, group, Client.committed)) == 50 for group in stored)
 
 
+def clients_can_connect_when_stored_offsets_exceed_the_memory():
+    with Node("weir.cores=1") as node:
+        with Client(node.at) as client:
+            client.create("notes", 20)
+            patiently(client.coordinator, "any")
+            for group in range(100):
+                patiently(client.commit, f"g{group}", "notes", dict.fromkeys(range(20), 1), "", -1, "x" * 4000)
+        node.stop()
+        node.set(f"weir.memory.limit.bytes={48 << 20}")
+        node.start()
+        with Client(node.at) as first, contextlib.ExitStack() as others:
+            until(lambda: first.call("list_groups", 4)["error_code"] == "NONE", "all groups are loaded")
+            for _ in range(40):
+                others.enter_context(Client(node.at)).commit("g0", "notes", {0: 2})
+
+
 def main():
     tests = Tests()
+    tests.test(clients_can_connect_when_stored_offsets_exceed_the_memory)
     for flood in one_kind_after_another, assignments, small_groups, partitions:
         flood_tests(tests, flood)
     tests.test(state_that_does_not_fit_is_loaded_when_there_is_room)
