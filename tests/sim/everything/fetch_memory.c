@@ -119,25 +119,27 @@ static void act(struct world *w, void *state)
     }
 }
 
-static size_t with_margin(size_t limit_bytes)
+static size_t with_margin(const struct fetch_memory *f, size_t limit_bytes)
 {
-    return limit_bytes + MAX(limit_bytes / 2, (size_t)MARGIN_BYTES_MIN);
+    return limit_bytes + MAX(limit_bytes / 2, MARGIN_BYTES_MIN - f->margin_cut_bytes);
 }
 
 static void check_core(const struct fetch_memory *f, size_t highest_limit, int broker)
 {
     /* The last fetch that starts below the margin may still read 1 MiB, and its first batch may exceed its share of that. */
-    SCENARIO_CHECK(f->lent_bytes <= with_margin(highest_limit) + MIB + LARGE_VALUE_BYTES,
+    SCENARIO_CHECK(f->lent_bytes <= highest_limit +
+                                        MAX(highest_limit / 2, (size_t)MARGIN_BYTES_MIN) + MIB +
+                                        LARGE_VALUE_BYTES,
                    "a core of broker %d lends %zu bytes with a budget of %zu", broker,
                    f->lent_bytes, highest_limit);
-    size_t pool_bytes = (with_margin(f->limit_bytes) - f->limit_bytes) / 2;
+    size_t pool_bytes = (with_margin(f, f->limit_bytes) - f->limit_bytes) / 2;
 
     SCENARIO_CHECK(
         list_empty(&f->express_queue) || f->is_waking || f->express_bytes + MIB > pool_bytes,
         "fast consumers on broker %d wait for memory, although their pool has room", broker);
     SCENARIO_CHECK(list_empty(&f->queue) || f->is_waking ||
                        f->lent_bytes + f->allowance_count * MIB >=
-                           with_margin(f->limit_bytes) - pool_bytes,
+                           with_margin(f, f->limit_bytes) - pool_bytes,
                    "fetches on broker %d wait for memory and are not woken, although only %zu "
                    "bytes are lent with a budget of %zu",
                    broker, f->lent_bytes, f->limit_bytes);

@@ -16,8 +16,8 @@ enum {
     PROGRAM_BYTES = 12 * MIB,
     PARTITIONS = 4,
     NOTE_BYTES = 30000,
-    FIRST_GROUPS = 75, /* fill most of three brokers with 48 MiB */
-    GROUPS_MAX = 200,
+    FIRST_GROUPS = 24, /* fill most of one broker with 48 MiB */
+    GROUPS_MAX = 64,
     DELETE_TRIES_MAX = 120,
 };
 
@@ -39,9 +39,16 @@ static void draw(struct world *w, void *state)
     }
 }
 
+/* "Aa" and "BB" have the same hash, so all groups have one coordinator. A broker that inherited several full coordinators would refuse the
+ * new offsets of the other parts too. */
 static struct bytes group_name(struct world *w, int number)
 {
-    return bytes_of(world_text(w, "flood-%d", number));
+    const char *name = "flood-";
+
+    for (int bit = 1; bit < GROUPS_MAX; bit *= 2) {
+        name = world_text(w, "%s%s", name, (number & bit) != 0 ? "Aa" : "BB");
+    }
+    return bytes_of(name);
 }
 
 static void add_group(struct world *w, struct memory *m)
@@ -49,7 +56,7 @@ static void add_group(struct world *w, struct memory *m)
     struct offset_commit_request_partition partitions[PARTITIONS];
     struct offset_commit_request_topic topic = {.topic_id = script_topic_id(m->client, TOPIC),
                                                 .partitions = {partitions, PARTITIONS}};
-    const struct bytes note = bytes_of(world_text(w, "%*s", NOTE_BYTES, ""));
+    const struct bytes note = arena_format(&w->scratch, "%*s", NOTE_BYTES, "");
     struct offset_commit_request in;
     struct offset_commit_response out;
 
