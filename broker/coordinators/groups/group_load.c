@@ -175,7 +175,8 @@ enum err groups_load_end(struct groups *g)
     l->count = l->key_count = l->guess = 0;
     if (l->cap > RECORDS_KEPT_MAX &&
         memory_pressure(&g->base.host.memory[MEMORY_OFFSETS]) != MEMORY_PRESSURE_NONE) {
-        group_load_free(l); /* all coordinators of the node may be loading */
+        /* Free the buffer early, because all coordinators of the node may be loading at once. */
+        group_load_free(l);
     } else if (l->slots != NULL) {
         memset(l->slots, 0, l->slot_count * sizeof(*l->slots));
     }

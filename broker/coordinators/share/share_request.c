@@ -419,7 +419,8 @@ static void open_session(struct share_request *r, struct share_session *old)
         return;
     }
     r->lock_ms = share_session_lock_ms(s, r->rq->image);
-    /* Most of the request's memory. It must be counted before the core reads further requests. */
+    /* This array is most of the request's memory, so it must be counted before the core reads
+     * further requests. */
     r->call.parts = ARENA_ARRAY(r->rq->arena, struct share_part, r->count);
     request_charge(r->rq);
     r->collect = (struct core_collect){.visit = open_on_core, .done = open_done};

@@ -16,7 +16,7 @@ enum { RELEASING_BYTES_MAX = 1 << 20, RELEASE_RETRY_US = 10 * 1000 };
 struct share_sessions {
     struct map by_name;
     struct list closing;    /* sessions whose locks are being released */
-    size_t releasing_bytes; /* of their calls */
+    size_t releasing_bytes; /* memory of the calls that are releasing locks */
     uint64_t seed;
 };
 
@@ -86,7 +86,7 @@ static void session_unlist(struct share_session *s)
     s->core->stats.share_sessions--;
 }
 
-/* The session belongs to no core. */
+/* Frees a session that belongs to no core. */
 static void detached_free(struct share_session *s)
 {
     close_watch_cancel(&s->watch);
@@ -270,7 +270,7 @@ static void connection_moved(struct core *to, struct close_watch *w)
         return;
     }
     session_unlist(s);
-    fetches_end(s); /* the fetches of other connections */
+    fetches_end(s); /* end the session's fetches that came on other connections */
     memory_release(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));
     s->core = NULL;
 }

@@ -159,7 +159,8 @@ static enum kafka_error add(struct txns *t, struct txn *one, const struct adding
         return KAFKA_NONE;
     }
     if (!has_memory(t, a)) {
-        return KAFKA_COORDINATOR_LOAD_IN_PROGRESS; /* retried while other transactions end */
+        /* The client retries, and other transactions may end meanwhile. */
+        return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     }
     struct transaction_log_value v = txn_value(t, one);
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);

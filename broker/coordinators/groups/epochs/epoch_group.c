@@ -329,7 +329,7 @@ enum kafka_error epoch_check_fetch(const struct groups *g, const struct epoch_gr
 
 bool epoch_refuses_target(struct groups *g, const struct epoch_group *eg, size_t count)
 {
-    enum { OVERHEAD_BYTES = 48 }; /* of a holder, in the allocator and the map */
+    enum { OVERHEAD_BYTES = 48 }; /* bytes that the allocator and the map add to each holder */
     const size_t part_bytes =
         sizeof(struct holder) + OVERHEAD_BYTES + 2 * sizeof(struct group_part);
     size_t before = 0;
