@@ -10,8 +10,8 @@
 enum {
     CONNECTIONS_HTTP_KEPT_PERCENT = 84, /* above this, an HTTP connection replaces an idle one */
     CONNECTIONS_HTTP_PERCENT = 88,
-    CONNECTIONS_LARGEST_HOST_PERCENT =
-        94, /* for an address that has most of the Kafka connections */
+    /* The limit for a client address that already has most of the Kafka connections. */
+    CONNECTIONS_LARGEST_HOST_PERCENT = 94,
     CONNECTIONS_ANY_PERCENT = 100,
 };
 

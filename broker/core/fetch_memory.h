@@ -31,14 +31,14 @@ enum { FETCH_ALLOWANCE_BYTES = 1 << 20, FETCH_MEMORY_WAIT_US = 1000 * 1000 };
 /* A core's state; initially zero. */
 struct fetch_memory {
     size_t lent_bytes;  /* records in unsent responses, and reservations */
-    size_t limit_bytes; /* 0: no limit */
-    size_t
-        margin_cut_bytes; /* by which the smallest margin above the limit is lower on a node with many cores */
+    size_t limit_bytes; /* 0 means no limit */
+    /* How much the minimum margin above the limit is reduced on a node with many cores. */
+    size_t margin_cut_bytes;
     size_t allowance_count;
     size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
     size_t share_bytes;    /* the core's share of the memory limit */
     size_t cache_bytes;    /* the part of share_bytes that holds downloads from the object store */
-    struct list queue;     /* struct fetch_claim, ordered by since_us */
+    struct list queue;     /* list of struct fetch_claim, ordered by since_us */
     struct list express_queue; /* the claims in `queue` that may use the express pool */
     size_t express_bytes;      /* the used part of the express pool */
     size_t large_batch_bytes;  /* the size charged per allowance until large_batch_until_us */

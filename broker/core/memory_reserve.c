@@ -7,10 +7,10 @@
 #include "broker/core/memory_reserve.h"
 
 enum {
-    RESERVE_PART = 16, /* of state_bytes */
-    FAILOVER_PART = 4, /* of a kind's limit */
-    WORK_PART =
-        64, /* one GROWTH_WORK claim gets this part of what is left, so large claims fail first */
+    RESERVE_PART = 16, /* the reserve is 1/16 of state_bytes */
+    FAILOVER_PART = 4, /* 1/4 of a kind's limit is kept free for failovers */
+    /* One GROWTH_WORK claim gets at most 1/64 of what is left, so large claims fail first. */
+    WORK_PART = 64,
 };
 
 enum taker { TAKER_CONNECTION, TAKER_CLIENT, TAKER_HOST, TAKER_ALL_NEW_IDS, TAKER_COUNT };
@@ -51,12 +51,15 @@ static void ledger_clear(struct reserve_ledger *l)
     }
 }
 
-/* Enters the claim, unless one of its takers has had its part. With the claim, the kind is `beyond` bytes over its limit. */
+/* Records the claim in the ledger. Returns false if the claim's connection, client id or host has
+ * used up its share of the reserve. `beyond` is how many bytes the kind of memory would be over its
+ * limit with the claim. */
 static bool ledger_take(struct reserve_ledger *l, const struct memory_claim *claim, size_t reserve,
                         size_t beyond)
 {
-    /* Entries are counted apart, so that a flood of new ids does not stop the existing groups of the same host. Work counts against
-     * new ids, because a new group's assignment is most of its size. */
+    /* GROWTH_ENTRY claims are counted separately, so that a flood of new ids does not stop the
+     * existing groups of the same host. GROWTH_WORK claims are counted with new ids, because a new
+     * group's assignment is most of its size. */
     const uint64_t host = bytes_hash(claim->host, claim->growth == GROWTH_ENTRY);
     const uint64_t client = bytes_hash(claim->client_id, host);
     const struct bytes port = {(const uint8_t *)&claim->port, sizeof(claim->port)};

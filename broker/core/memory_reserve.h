@@ -12,7 +12,7 @@
 
 enum { RESERVE_KINDS = 3, RESERVE_SLOTS = 1024 };
 
-/* Belongs to the node. Zeroed is empty. */
+/* The node's reserve. A zeroed struct is empty. */
 struct memory_reserve {
     struct reserve_ledger {
         _Atomic bool is_used;
@@ -28,7 +28,7 @@ enum memory_growth {
 
 struct memory_claim {
     enum memory_growth growth;
-    size_t bytes; /* an estimate */
+    size_t bytes; /* the estimated growth */
     struct bytes client_id, host;
     uint16_t port;
     bool has_other_brokers;

@@ -28,7 +28,7 @@ struct partition_cores {
     bool is_frozen;
 };
 
-/* A hash of the key. */
+/* Returns the default core, chosen by a hash of the topic id and the partition. */
 int partition_default_core(const struct node *n, const struct uuid *topic_id, int32_t partition);
 
 /* Returns the topic's entry, with at least `count` partitions. Returns NULL if out of memory, and always from then on, because the
