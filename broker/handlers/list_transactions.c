@@ -17,9 +17,8 @@
 
 #include <stdlib.h>
 
-enum {
-    LISTED_PART = 2
-}; /* an entry of the response takes less than this part of its transactional id */
+/* A response entry takes less than half the memory of its stored transactional id. */
+enum { LISTED_PART = 2 };
 
 struct found {
     struct found *next;
