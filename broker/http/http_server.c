@@ -15,8 +15,9 @@
 #include "broker/security/quota.h"
 
 enum {
-    IDLE_ARENA_BYTES = 2 << 10,  /* what the arena of a connection keeps between requests */
-    GUARANTEED_CONNECTIONS = 16, /* of a server, even if other listeners have filled the memory */
+    IDLE_ARENA_BYTES = 2 << 10, /* what the arena of a connection keeps between requests */
+    /* A server may have this many connections even if other listeners have filled the memory. */
+    GUARANTEED_CONNECTIONS = 16,
 };
 
 struct server_pool {
