@@ -10,7 +10,7 @@
 
 #include "broker/replica/replica_id.h"
 
-/* Masks have one bit per core. */
+/* The state of dealing a topic's partitions to the cores. Each mask has one bit per core. */
 struct deal {
     int cores, next;
     uint64_t all, left; /* `left`: the cores that this round has not used */

@@ -49,7 +49,8 @@ static void *grown(struct arena *a, const void *old, int32_t len, int32_t room, 
     return at;
 }
 
-/* Makes this the topic whose records are being buffered (struct open_topic). ERR_CORRUPT if there is no such topic; ERR_NOMEM. */
+/* Makes this the topic whose records are being buffered (struct open_topic). Returns ERR_CORRUPT if
+ * there is no such topic, or ERR_NOMEM. */
 static enum err open_topic(struct metadata_applier *a, struct uuid id)
 {
     struct open_topic *now = &a->now;
