@@ -14,8 +14,9 @@
 
 enum {
     MIB = 1 << 20,
-    SCRAPE_PART = 6, /* of what the state leaves */
-    BLAME_PART = 64, /* a client is named only if it has added this part of a kind */
+    /* The metrics page may use 1/6 of the memory that the node's state leaves free. */
+    SCRAPE_PART = 6,
+    BLAME_PART = 64, /* a client is named only if it has added at least 1/64 of a kind of memory */
 };
 
 size_t memory_allowed_bytes(const struct core *c, enum memory_kind kind)

@@ -4,7 +4,7 @@
 #include "base/arena.h"
 #include "broker/core/core.h"
 
-/* Zero it, then call memory_report_add() on every core. */
+/* Zero this struct, then call memory_report_add() on every core. */
 struct memory_report {
     struct memory_figures {
         size_t used_bytes, allowed_bytes;
