@@ -19,7 +19,9 @@
 enum {
     LOAD_BYTES_MIN = 64 << 10,
     LOAD_BYTES_MAX = 1 << 20,
-    LOAD_MEMORY_PART = 2048, /* of the budget; hundreds of machines may load at once */
+    /* A load reads 1/2048 of the node's memory at a time, because hundreds of machines may load at
+     * once. */
+    LOAD_MEMORY_PART = 2048,
     RETRY_US = 1000 * 1000,
     UNPACKED_BYTES_MAX = 256 << 20,
 };
@@ -42,8 +44,9 @@ struct machine {
     struct plog_read reads[2];
     int current;
     int64_t next_offset, end_offset;
-    size_t loaded_bytes; /* of state, from this load */
-    size_t wanted_bytes; /* the room that the next load waits for; 0: it does not wait */
+    size_t loaded_bytes; /* bytes of state that this load has built */
+    /* The free memory that the next load waits for, or 0 if it does not wait. */
+    size_t wanted_bytes;
 };
 
 static void load_soon(struct machine *m);

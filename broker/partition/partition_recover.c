@@ -1,6 +1,8 @@
-/* broker/partition/partition_recover.c: lists the node's logs, and has storage open them ahead.
+/* broker/partition/partition_recover.c: lists the node's logs, and has storage open them in
+ * advance.
  *
- * MEMORY   No client is connected yet, so the threads may use the part of the budget that is kept for buffers.
+ * MEMORY   No client is connected yet, so the threads may use the part of the budget that is kept
+ *          for buffers.
  */
 #include "broker/partition/partition_recover.h"
 

@@ -3,5 +3,6 @@
 
 #include "broker/core/core.h"
 
-/* Blocks. The hook before partitions_open(), which takes the recovered logs and reports any error. Works only when called for core 0. */
+/* A blocking startup hook that recovers the logs of all cores. It does nothing unless `c` is core
+ * 0. partitions_open() then takes the recovered logs and reports any error. */
 enum err partitions_recover(struct core *c);
