@@ -81,10 +81,10 @@ static void ended(struct peer_link *l, const char *why)
         list_remove(&c->peers->inbound, &g->here_link);
     }
     if (c->node->closing) {
-        return; /* no more messages can be sent; peer_inbound_free_all() frees it */
+        return; /* no more messages can be sent; peer_inbound_free_all() frees the connection */
     }
     peer_extra_grant(g, &(struct peer_beat){0});
-    /* When the other node goes away, only the connection between the two cores 0 is logged. */
+    /* When the other node goes away, only the connection between core 0 of both nodes is logged. */
     bool is_news =
         g->core == 0 || (!l->is_disconnected && peer_is_vouched(c->peers, g->incarnation));
 
@@ -368,7 +368,8 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
-        /* A copy with a rebuilt quorum also dials the original's nodes, and must not make them discard their metadata. */
+        /* A copy of a cluster with a rebuilt quorum also dials the original cluster's nodes, and
+         * must not make them discard their metadata. */
         if (zero->node->is_restoring && is_genuine && peer_identity_is_proven(&h, theirs)) {
             peers_report_refusal(p, theirs, NULL);
         }
@@ -491,7 +492,7 @@ void peer_inbound_free_all(struct peers *p)
 
     while ((link = list_take_first(&p->inbound_allocated)) != NULL) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, made_link);
-        if (g->link.state != PEER_LINK_CLOSED) { /* it was in transit to another core */
+        if (g->link.state != PEER_LINK_CLOSED) { /* the connection was in transit to another core */
             transport_close(&g->link.transport);
         }
         mem_free(g);

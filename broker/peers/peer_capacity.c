@@ -14,8 +14,9 @@
 #include <stdatomic.h>
 
 enum {
-    BASE_PART = 4, /* all base windows together are 1/4 of the receiver's largest frame, */
-    BASE_CORE_BYTES_MIN = 2 << 20, /* and at least this much for each of its cores */
+    BASE_PART = 4, /* all base windows together are 1/4 of the receiver's largest frame */
+    /* The base windows total at least this much for each core of the receiver. */
+    BASE_CORE_BYTES_MIN = 2 << 20,
     BASE_BYTES_MIN = 128 << 10,
     BUSY_BYTES = 6 << 20, /* more than one partition can have in flight */
     WINDOW_BYTES_MAX = 32 << 20,

@@ -19,7 +19,8 @@
 enum {
     CONTROL_BYTES_MAX = 2 << 20, /* enough for the heartbeats of 10,000 partitions at once */
     BULK_FRAME_CAPACITY = 64 << 10,
-    UNLOGGED_FAILURES = 2, /* these take long enough for core 0 to notice that the node is gone */
+    /* This many failed attempts take long enough for core 0 to notice that the node is gone. */
+    UNLOGGED_FAILURES = 2,
     REFUSALS_WRAP = 1 << 16,
 };
 
@@ -36,7 +37,8 @@ void peer_line_beat(struct peer_line *line)
     line->needs_beat = false;
     if (line->link.channel == PEER_CONTROL) {
         peer_extra_request(n, &b);
-        line->needs_beat = b.extra_bytes > 0 || b.used_bytes > 0; /* until the grant is returned */
+        /* Keep sending heartbeats until the granted window is returned. */
+        line->needs_beat = b.extra_bytes > 0 || b.used_bytes > 0;
     }
     peer_link_heartbeat(&line->link, PEER_FRAME_BEAT, &b);
     peers_wake(n->peers);

@@ -46,7 +46,7 @@ struct peer_load {
     struct list_link link; /* in peers->loads while other cores read it */
     size_t size, have;
     struct peer_arrival arrival; /* this and the next two fields belong to peer_arrive.c */
-    int away;                    /* number of cores that are reading it */
+    int away;                    /* number of cores that are reading the frame */
     struct peer_parcel *parcels;
     uint8_t at[];
 };
@@ -81,7 +81,7 @@ struct peer_link {
     size_t frame_bytes_max; /* the largest frame that the other node accepts; 0 until known */
     /* Highest feature level that the other node supports; valid while the link is open. */
     uint32_t feature_level;
-    struct uuid identity; /* of the other node's cluster, from its hello */
+    struct uuid identity; /* the identity of the other node's cluster, from its hello */
 
     struct peer_input {
         uint32_t sequence;

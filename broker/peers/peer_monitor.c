@@ -18,7 +18,7 @@ struct peer_ping {
     struct message message;
     struct peer_vouched vouched;
     _Atomic bool is_pending;
-    uint64_t ticks; /* that have found it pending; always core 0's */
+    uint64_t ticks; /* number of ticks that found the ping pending; only core 0 uses this field */
 };
 
 static bool has_process(const struct peer_vouched *v, uint64_t incarnation)
@@ -128,7 +128,8 @@ void peer_monitor_tick(struct peers *p)
     if (cores > 1 && p->pings == NULL) {
         p->pings = mem_zalloc((size_t)cores, sizeof(*p->pings));
     }
-    p->has_stuck_core = cores > 1 && p->pings == NULL; /* unknown, so other nodes must check */
+    /* Without pings the state of the cores is unknown, so other nodes must check. */
+    p->has_stuck_core = cores > 1 && p->pings == NULL;
     for (int i = 1; p->pings != NULL && i < cores; i++) {
         if (!p->pings[i].is_pending) {
             continue;

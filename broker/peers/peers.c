@@ -21,7 +21,8 @@
 
 enum {
     BULK_MEMORY_PART = 128, /* one bulk queue may take 1/128 of the node's memory */
-    LOAD_MEMORY_PART = 64,  /* the frames that one core has received may take 1/64 */
+    /* The frames that one core has received may take 1/64 of the node's memory. */
+    LOAD_MEMORY_PART = 64,
     BULK_BYTES_MIN = 256 << 10,
     BULK_BYTES_MAX = 8 << 20,
 };

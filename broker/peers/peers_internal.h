@@ -54,9 +54,9 @@ struct peer_line {
     bool wanted;
     bool is_offered;      /* the other node has opened the connection: peer_offer.c */
     int wait;             /* ticks until the next attempt */
-    int failures;         /* failed attempts since it was last open */
+    int failures;         /* failed attempts since the connection was last open */
     uint64_t used_us;     /* when the last message was queued */
-    uint64_t incarnation; /* of the process at the other end */
+    uint64_t incarnation; /* random id of the process at the other end */
     uint32_t beat, echo;  /* the numbers of the last heartbeat sent and the last echo received */
     bool needs_beat;      /* the next tick sends a heartbeat, usually because messages were sent */
     struct peer_log_limit log_limit;
@@ -102,19 +102,19 @@ struct peer_node {
     struct peer_line lines[PEER_CHANNELS];
     struct peer_node *data; /* the same node at its address from peers_know_data(), or NULL */
     bool is_data;
-    uint64_t incarnation; /* of the process that was last reached */
+    uint64_t incarnation; /* random id of the process that was last reached */
     struct uuid directory_id;
     struct peer_rival rival;
-    uint16_t core_count;  /* from its last hello */
+    uint16_t core_count;  /* from the node's last hello */
     uint16_t offer_cores; /* the node's core count if this node makes offers to it, otherwise 0 */
-    bool takes_catch_up;  /* its last hello allowed catch-up offers; only on core 0 */
+    bool takes_catch_up;  /* the node's last hello allowed catch-up offers; only on core 0 */
     int refusals;         /* failed attempts to open the control connection */
     bool alive, alive_reported; /* current liveness, and the value last reported to the handlers */
-    bool has_stuck_core;        /* according to its last echo */
+    bool has_stuck_core;        /* as reported in the node's last heartbeat echo */
     struct peer_extra extra;
     struct peer_naming naming;
-    struct env_address
-        resolved; /* the last address found for its host name; empty before the first lookup */
+    /* The last address found for the node's host name; empty before the first lookup. */
+    struct env_address resolved;
     struct peer_log_limit lookup_log_limit;
     struct env_address dialled; /* the address that the control connection dialed */
 };
@@ -145,13 +145,14 @@ struct peer_inbound {
         used_cores; /* a bit for each core whose partitions got messages from this connection */
     struct peer_beat echo; /* the content of the next echo */
     uint64_t heard_us;     /* the last tick that saw input */
-    size_t held_bytes;     /* its part of node->peer_granted_bytes */
+    size_t held_bytes;     /* this connection's part of node->peer_granted_bytes */
     bool has_echoed;
     bool beating, leaving;
-    bool lacks_identities;    /* see peer_identity_is_lacking() */
-    uint8_t flags;            /* from the hello */
-    struct peer_offer *offer; /* the offer that it came from, owned by the home core; or NULL */
-    uint64_t admitted_us;     /* core->image_us at the last authorization check */
+    bool lacks_identities; /* see peer_identity_is_lacking() */
+    uint8_t flags;         /* from the hello */
+    /* The offer that the connection came from, owned by the home core; or NULL. */
+    struct peer_offer *offer;
+    uint64_t admitted_us; /* core->image_us at the last authorization check */
     struct caller caller;
     uint8_t principal[];
 };
@@ -173,9 +174,10 @@ struct peers {
     struct peer_vouched vouched;
     struct peer_ping *pings; /* core 0: one for each core; NULL until needed */
     int ping_turn;           /* core 0: selects the sleeping cores that a tick pings */
-    bool has_stuck_core;     /* core 0 */
+    /* A core of this node has not answered its ping; used only on core 0. */
+    bool has_stuck_core;
     size_t inbound_count_max;
-    uint64_t lost_us;        /* when a node last died; 0: never */
+    uint64_t lost_us;        /* when a node last died, or 0 if never */
     size_t frame_bytes_max;  /* the largest frame content on PEER_BULK */
     size_t bulk_bytes_max;   /* limit of one node's bulk output queue */
     struct list dirty;       /* links with something to send */
@@ -204,7 +206,8 @@ static inline struct memory_account *peers_memory(struct core *c)
 
 /* peers.c */
 struct peer_node *peers_find(const struct peers *p, int32_t node);
-/* Returns the message's destination: the node, or its `data` entry for messages with records. NULL if the node is unknown. */
+/* Returns the message's destination: the node, or its `data` entry for messages with records.
+ * Returns NULL if the node is unknown. */
 struct peer_node *peers_route(const struct peers *p, const struct peer_message *m);
 /* Returns this node's current hello. */
 struct peer_hello peers_hello(const struct peers *p);
@@ -217,7 +220,7 @@ void peers_report_refusal(const struct peers *p, const struct peer_hello *theirs
 bool peer_log_limit_allows(struct peer_log_limit *t, uint64_t now_us, const char *why);
 
 /* peer_monitor.c */
-/* On core 0, after the connections have ticked. */
+/* Call on core 0 in each tick, after the connections have been handled. */
 void peer_monitor_tick(struct peers *p);
 /* Call when core 0 may have stopped vouching for a node. Does nothing on other cores. */
 void peer_monitor_review(struct peers *p);
@@ -228,7 +231,8 @@ bool peer_node_is_vouched(const struct peers *p, int32_t node);
 /* peer_capacity.c */
 /* Fills in the request of a heartbeat on the control channel. */
 void peer_extra_request(struct peer_node *n, struct peer_beat *b);
-/* Decides the request, and puts the grant into g->echo. A zeroed request returns all that the connection holds. */
+/* Decides a heartbeat's request for a larger window, and puts the grant into g->echo. A zeroed
+ * request returns all that the connection holds. */
 void peer_extra_grant(struct peer_inbound *g, const struct peer_beat *request);
 
 /* peer_dial.c */
