@@ -8,7 +8,8 @@
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
 
-/* A group may use this much even when memory is short. */
+/* A group may have this many waiting records and pages of postponed records even when memory is
+ * short. */
 enum { WAITING_MIN = 256, POSTPONED_PAGES_MIN = 64 };
 /* When the memory is full, a group may have this many locked records, and as many that wait. */
 enum { RECORDS_WHEN_FULL = 16 };

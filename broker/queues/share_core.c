@@ -9,8 +9,9 @@
 
 enum {
     IDLE_US = 2 * US_PER_S,
-    NEW_GROUPS_PERCENT =
-        90, /* above MEMORY_HIGH_PERCENT, so that large groups do not lock out new ones */
+    /* Memory use at which new groups are refused; above MEMORY_HIGH_PERCENT, so that large groups
+     * do not lock out new ones. */
+    NEW_GROUPS_PERCENT = 90,
     SPARE_BYTES_MAX = 2 << 20,    /* total for all spare buffers */
     UNPACKED_BYTES_MAX = 4 << 20, /* total for all open batches except the newest */
 };

@@ -10,7 +10,7 @@ enum { SHARE_OPEN_BATCHES = 8, SHARE_SPARE_BUFFERS = 8 };
 
 /* A saved position in the uncompressed records of a batch. */
 struct share_mark {
-    int32_t offset_delta; /* of the record that starts there */
+    int32_t offset_delta; /* offset delta of the record at this position */
     int32_t index;
     size_t position;
 };
@@ -27,7 +27,7 @@ struct share_open_batch {
 
 struct share_core {
     struct core *core;
-    struct list leaders; /* broker/queues/share_leader.h */
+    struct list leaders; /* list of struct share_leader */
     struct list unsaved; /* leaders that will save in this event loop iteration */
     struct message save; /* in the mailbox while is_save_posted */
     bool is_save_posted;
@@ -64,7 +64,8 @@ void share_post(struct core *c, int to, struct message *m);
 /* The pressure on the node's MEMORY_QUEUES. When it is high, groups with many unfinished records get no new ones. When the memory is
  * full, all groups get only a few at a time. */
 enum memory_pressure share_core_pressure(struct share_core *sc);
-/* False if there is no memory for a group's state in one more partition. Counts the refusal. */
+/* Returns false, and counts the refusal, if there is no memory for the state of one more group on a
+ * partition. */
 bool share_core_admits_group(struct share_core *sc);
 
 /* Returns an empty buffer for the records of a reply. Buffers are reused, to avoid mapping fresh pages for each large reply. */

@@ -404,7 +404,8 @@ static void committed(void *context, uint64_t mark)
 
 /* ---- loading ---- */
 
-/* Stored groups may not fit, after a failover or with a lower limit. Partitions with many groups then wait until there is room. */
+/* The stored groups may not fit into memory after a failover, or after the limit was lowered. A
+ * partition with many groups then waits for memory before it loads them. */
 enum { LOAD_MEMORY_PERCENT = 110, GROUPS_ALWAYS_LOADED = 4, NO_MEMORY_RELOAD_US = 30 * US_PER_S };
 
 static bool lacks_memory(const struct share_leader *l)

@@ -28,7 +28,7 @@ struct share_schedule {
         read_from; /* the next postponed offset to read, or INT64_MAX once the schedule is built */
     bool uses_keys, uses_delays, is_running;
     size_t counted_bytes; /* the bytes that this schedule has added to MEMORY_QUEUES */
-    uint64_t retry_us;    /* when to rebuild after a failed step; 0: no failure */
+    uint64_t retry_us;    /* when to rebuild after a failed step; 0 means no failure */
 };
 
 static bool is_built(const struct share_schedule *x)

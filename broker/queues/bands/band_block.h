@@ -47,7 +47,7 @@ struct band_detail {
     uint32_t count, timed_count, capacity;
     uint64_t *entries; /* one per offset, holding due time << 8 | band */
     uint16_t *order; /* indexes of the entries that have a due time, sorted by band and band_key */
-    struct buf ids;  /* struct band_id, by offset */
+    struct buf ids;  /* array of struct band_id, sorted by offset */
 };
 
 struct band_place {
@@ -71,7 +71,7 @@ static inline const struct band_id *band_id_at(const struct band_detail *d, uint
     return (const struct band_id *)(const void *)d->ids.at + i;
 }
 
-/* The memory of a detail, without its ids. */
+/* Returns the bytes of memory that a detail uses, not counting its ids. */
 static inline size_t band_detail_bytes(const struct band_detail *d)
 {
     return sizeof(*d) + d->capacity * (sizeof(*d->entries) + sizeof(*d->order));

@@ -215,7 +215,8 @@ static enum err load_file(struct env *env, const char *dir, int64_t name, struct
     return e == OK && place.position == 0 ? remove_file(env, dir, name) : e;
 }
 
-/* Loads the ids from the first unexpired block on, if they fit. The other blocks are spilled. */
+/* Loads the ids from the first unexpired block on, if they fit. The ids of the other blocks stay on
+ * disk only. */
 static enum err load_ids(struct env *env, const char *dir, struct band_files *files)
 {
     struct band_saved_ids *s = &files->saved_ids;

@@ -13,9 +13,9 @@
 struct band_files {
     int64_t log_start, log_end;
     struct band_id_rules rules;
-    struct buf blocks; /* struct band_block, without gaps from `log_start` on */
+    struct buf blocks; /* array of struct band_block, without gaps from `log_start` on */
     struct band_saved_ids saved_ids;
-    struct band_ids ids; /* the unexpired ones, if `account` has room for them */
+    struct band_ids ids; /* the unexpired ids, if `account` has room for them */
     struct memory_account account;
 };
 

@@ -88,7 +88,8 @@ static bool resize(struct band_ids *ids, uint32_t count, uint32_t capacity)
     return true;
 }
 
-/* A producer is held back only after its batch is indexed, and may set its own timestamps. So even keeps_window needs a hard limit. */
+/* A producer is held back only after its batch is indexed, and may set its own timestamps. So the
+ * number of ids needs a hard limit even if keeps_window is set. */
 uint32_t band_ids_max(const struct band_id_rules *rules)
 {
     return (uint32_t)rules->count_max + (rules->keeps_window ? OVERSHOOT_MAX : 0);

@@ -127,7 +127,8 @@ static enum err add_batches(struct band_index *x, struct bytes rest)
     return OK;
 }
 
-/* Starts a lookup of the ids in the rest of the read. */
+/* Starts searching the index files for the ids of the records that were read but not indexed
+ * yet. */
 static enum err look_up(struct band_index *x)
 {
     struct band_table *t = &x->table;
@@ -144,7 +145,8 @@ static enum err look_up(struct band_index *x)
     return x->lookup_task == NULL ? fail(ERR_NOMEM, "out of memory for a lookup of ids") : OK;
 }
 
-/* Returns ERR_AGAIN if the rest must be read again: in the next step, or after a lookup. */
+/* Indexes the batches that were read. Returns ERR_AGAIN if the remaining batches must be read
+ * again, in the next step or after a lookup of their ids. */
 static enum err add_read(struct band_index *x)
 {
     const bool had_lookup = x->lookup_bytes > 0;

@@ -9,12 +9,13 @@
 
 enum {
     SPILL_PERCENT = 70,
-    FEW_RECORDS = 256, /* so few are not worth a block or a spill, until the memory is full */
-    LAG_RECORDS_MAX = 4 * BAND_STEP_RECORDS, /* producers wait for a slowed index beyond this */
+    FEW_RECORDS = 256, /* fewer records than this are not sealed or spilled unless memory is full */
+    /* Producers must wait if an index that lacks memory lags by more records than this. */
+    LAG_RECORDS_MAX = 4 * BAND_STEP_RECORDS,
     WAIT_US = 100 * US_PER_MS,
     CHECK_US = US_PER_S,
     SMALL_CHECK_US = 10 * US_PER_S,
-    SMALL_IDLE_US = 60 * US_PER_S, /* how long a few expired ids stay */
+    SMALL_IDLE_US = 60 * US_PER_S, /* how long a small number of expired ids may stay in memory */
 };
 
 static struct memory_account *account_of(const struct band_index *x, enum memory_kind kind)
@@ -32,7 +33,7 @@ static bool ids_are_full(const struct band_index *x)
     return memory_pressure(account_of(x, MEMORY_DEDUPLICATION)) == MEMORY_PRESSURE_FULL;
 }
 
-/* Returns true if the charge has changed. */
+/* Updates the bytes charged to a memory account. Returns true if the amount has changed. */
 static bool charge(struct band_index *x, enum memory_kind kind, size_t *charged, size_t bytes)
 {
     struct memory_account *a = account_of(x, kind);
@@ -64,7 +65,7 @@ bool band_memory_count(struct band_index *x)
     return charge(x, MEMORY_QUEUES, &x->memory.block_bytes, rest) || has_changed;
 }
 
-/* ---- freeing ---- */
+/* ---- freeing memory ---- */
 
 static const struct band_detail *open_detail(const struct band_table *t)
 {
@@ -101,7 +102,8 @@ static bool have_expired(const struct band_index *x, const struct band_id_rules 
            idle_us >= (t->ids.capacity > FEW_RECORDS ? CHECK_US : SMALL_IDLE_US);
 }
 
-/* True if the next step may double the table of ids, and the larger table does not fit beside this one. */
+/* True if the next step may double the table of ids, and the larger table does not fit in memory
+ * beside the current table. */
 static bool cannot_grow(const struct band_index *x, const struct band_id_rules *rules)
 {
     const struct band_ids *ids = &x->table.ids;
@@ -189,7 +191,7 @@ void band_memory_work(struct band_index *x)
     plan_check(x);
 }
 
-/* ---- slowing down ---- */
+/* ---- backpressure when memory is short ---- */
 
 bool band_memory_may_index(struct band_index *x, int64_t records)
 {

@@ -12,14 +12,14 @@
 struct band_id_block {
     struct band_place place;
     int64_t end;       /* the offset after the block */
-    int64_t newest_ms; /* the largest timestamp of its ids */
+    int64_t newest_ms; /* the largest timestamp of the block's ids */
     uint32_t count;
 };
 
 struct band_saved_ids {
     ARRAY_OF(struct band_id_block) blocks; /* oldest first */
-    int64_t count;                         /* of the ids in them */
-    int32_t spilled;                       /* the first so many blocks are spilled */
+    int64_t count;                         /* total number of ids in `blocks` */
+    int32_t spilled;                       /* number of oldest blocks whose ids are only on disk */
     int64_t spilled_newest_ms;             /* no spilled id has a larger timestamp */
 };
 
@@ -38,7 +38,8 @@ void band_saved_ids_deinit(struct band_saved_ids *s);
 /* A search of the spilled blocks for the ids of the next records. */
 struct band_lookup {
     struct band_ids wanted; /* an id that is found gets the timestamp that the files have */
-    uint32_t *ages; /* for each wanted id: 1 + the number of spilled ids after it; 0: not found */
+    /* For each wanted id, 1 + the number of spilled ids newer than it, or 0 if it was not found. */
+    uint32_t *ages;
     struct band_id_block *blocks;
     int32_t block_count;
 };

@@ -39,7 +39,7 @@ struct band_index {
     bool is_stuck;     /* the table cannot grow until a retry succeeds */
     int64_t promised;  /* see band_index_promised() */
 
-    /* The files. */
+    /* The state of the index files. */
     size_t saved;           /* number of the table's blocks that are in files */
     struct band_place next; /* where to write the next block; position 0 starts a new file */
     int64_t removed_below;
@@ -51,11 +51,11 @@ struct band_index {
     int cached_count;
     size_t cached_bytes;
     struct timer idle;
-    bool is_used; /* since `idle` last fired */
+    bool is_used; /* the cache was used since the `idle` timer last fired */
 
-    /* band_memory.c */
+    /* Memory accounting, maintained by band_memory.c. */
     struct {
-        size_t id_bytes, block_bytes; /* charged */
+        size_t id_bytes, block_bytes; /* bytes charged to the core's memory accounts */
         int64_t live_spilled;         /* band_saved_ids_live() at the last check */
         uint64_t ids_added_us, check_us;
         struct timer timer; /* fires at check_us */
@@ -79,7 +79,7 @@ void band_index_unload(struct band_index *x);
 void band_store_work(struct band_index *x);
 /* The number of sealed blocks that are not in a file yet. */
 size_t band_store_unsaved(const struct band_index *x);
-/* Starts the planned lookup, which returns to x->table.lookup when it is done. */
+/* Starts the planned lookup of ids. Its result is stored in x->table.lookup. */
 void band_store_look_up(struct band_index *x);
 /* Empties the cache of details. */
 void band_store_uncache(struct band_index *x);
@@ -92,7 +92,8 @@ void band_task_detach(struct band_task **task);
 bool band_memory_count(struct band_index *x);
 /* Counts the memory of a loaded index, and frees what has expired or does not fit. */
 void band_memory_work(struct band_index *x);
-/* False if an index that is so many records behind must wait for memory. Its chore is woken later. */
+/* Returns false if the index, which lags the log by `records`, must wait for memory. The index's
+ * background work is then resumed later. */
 bool band_memory_may_index(struct band_index *x, int64_t records);
-/* False if producers must wait for an index that lacks memory. Counts the refusal. */
+/* Returns false if producers must wait for an index that lacks memory. Counts the refusal. */
 bool band_memory_admits(const struct band_index *x);

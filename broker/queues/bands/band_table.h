@@ -12,7 +12,7 @@
 enum { BAND_STEP_RECORDS = 8 * BAND_BLOCK_RECORDS };
 
 struct band_table {
-    struct buf blocks; /* struct band_block, by offset */
+    struct buf blocks; /* array of struct band_block, sorted by offset */
     bool last_is_open;
     int64_t from, end;  /* every record between these two offsets is in a block */
     int64_t sealed_end; /* end of the last sealed block, even if it was dropped */
@@ -21,9 +21,10 @@ struct band_table {
 
     struct band_ids ids;
     struct band_saved_ids saved_ids;
-    struct band_lookup lookup; /* of the next records; valid until more blocks are spilled */
-    bool has_new_ids;          /* set when an id is added */
-    bool lacks_id; /* an id could not be added to its block, so the table must be discarded */
+    /* The lookup for the ids of the next records; valid until more blocks are spilled. */
+    struct band_lookup lookup;
+    bool has_new_ids; /* set when an id is added */
+    bool lacks_id;    /* an id could not be added to its block, so the table must be discarded */
 };
 
 /* Takes ownership of the blocks and ids of `files`. */
