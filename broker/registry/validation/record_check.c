@@ -27,7 +27,7 @@ enum {
     TURN_US = 5 * 1000,
     TURN_PER_SKIP =
         3, /* a turn checks records at least this many times as long as it has skipped them */
-    QUOTED_BYTES_MAX = 300, /* of a subject in a message */
+    QUOTED_BYTES_MAX = 300, /* an error message quotes at most this much of a subject */
 };
 
 #define HIDDEN "Details need Read, Write or Describe on the topic of a subject that has the schema."

@@ -29,7 +29,7 @@ struct entry {
     bool is_name; /* the entry has `name` instead of `schema` */
     struct bytes name;
     const struct schema *schema;
-    enum err err; /* of parsing, with its `reason` */
+    enum err err; /* the result of parsing; `reason` explains an error */
     struct bytes reason;
 };
 

@@ -12,8 +12,8 @@ enum {
     /* Limits as fractions of a core's share of the process's memory. Nothing is allocated in advance. */
     CACHE_DIVISOR = 64,
     WORK_DIVISOR = 8,
-    FREE_MEMORY_DIVISOR =
-        4, /* of the free memory for requests, which the schemas of a batch may use */
+    /* The schemas of a batch may use 1/4 of the free memory for requests. */
+    FREE_MEMORY_DIVISOR = 4,
     CACHE_BYTES_MAX = 64 << 20,
     WORK_BYTES_MAX = 1 << 30,
     INLINE_TEXT_BYTES_MAX = 16 << 10, /* a core parses this much in well under a millisecond */
