@@ -27,7 +27,8 @@ enum {
     ELECTION_MS =
         450, /* a partitioned leader steps down within twice this time: less than a second */
     BEAT_MS = 100,
-    WINDOW_BYTES = 4 << 20, /* 100 MB/s with 40 ms for the round trip and the follower's sync */
+    /* Enough for 100 MB/s if the round trip and the follower's fsync take 40 ms. */
+    WINDOW_BYTES = 4 << 20,
     FIRST_TERM = 1,
     CAMPAIGN_RETRY_MS = 5, /* doubles with each retry */
     LIVES_BITS =
