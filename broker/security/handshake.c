@@ -20,7 +20,7 @@
 enum {
     HANDSHAKE_BYTES = 64 << 10, /* memory that OpenSSL holds during one handshake */
     NODE_BEGUN_MIN = 32,        /* even if the memory for TLS is full */
-    MEMORY_PART = 8,            /* of the memory for TLS, which handshakes may use */
+    MEMORY_PART = 8,            /* handshakes may use 1/8 of the memory for TLS */
     BEGUN_MAX = 1024,
     REASON_BYTES = 256,
 };

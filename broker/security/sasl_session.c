@@ -20,7 +20,8 @@
 enum {
     ARENA_BYTES_MAX = 1 << 20,
     TOKEN_BYTES_MAX = 96 << 10,
-    PREPAID_BYTES = 3 << 10, /* of the arena; the listener has charged them with the connection */
+    /* Bytes of the arena that the listener has already charged with the connection. */
+    PREPAID_BYTES = 3 << 10,
     LOGGED_NAME_BYTES_MAX = 128,
     WAITING_MAX = 256,
     THROTTLED_MAX = 1024, /* most throttled logins per core */
