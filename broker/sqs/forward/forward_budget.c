@@ -9,7 +9,7 @@ enum {
     BYTES_SOFT = 8 << 20,
     SLOW_BYTES_SOFT = 32 << 20,
     SLOW_US = 250 * US_PER_MS,
-    BYTES_ALWAYS = 64 << 10, /* of each of the two budgets, however short memory is */
+    BYTES_ALWAYS = 64 << 10, /* each of the two budgets allows this much, however short memory is */
     MEMORY_PERCENT = 60,
     TURN_US = 2 * US_PER_MS,
 };
