@@ -24,8 +24,9 @@ enum {
     LOG_US = 60 * 1000 * 1000,
     INDEX_BYTES_MIN = 1536, /* the part of MEMORY_PARTITION_BYTES that is for the log's state */
     INDEX_PERCENT = 70,     /* index samples are thinned out before health would warn */
-    CACHE_LOAN_PART = 8,    /* of the unused cache, which a core may add to its own */
-    FREED_PART = 32,        /* of the budget */
+    CACHE_LOAN_PART = 8,    /* a core may borrow 1/8 of the node's unused cache */
+    /* Freed memory is returned to the system once it reaches 1/32 of the budget. */
+    FREED_PART = 32,
 };
 
 /* ---- usage ---- */
