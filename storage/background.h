@@ -18,11 +18,12 @@ struct background {
     struct read_window window;
     struct list queue; /* struct background_job, oldest first */
     struct env_lane *lane,
-        *yielding_lane; /* the second has a low CPU priority; NULL after background_stop() */
+        /* yielding_lane has a low CPU priority. Both lanes are NULL after background_stop(). */
+        *yielding_lane;
     uint64_t scrub_due_us;
 };
 
-/* What a store keeps, so that it seldom needs the lock. */
+/* A store's copy of the shared state, so that the store seldom needs the lock. */
 struct background_view {
     uint64_t sampled_us;
     uint64_t written_us, busy_until_us; /* as in struct read_window */
@@ -32,7 +33,7 @@ struct background_job {
     struct list_link link;
     struct env_job *job;
     bool yields_cpu;    /* set by the caller: run with a low priority while the window is small */
-    size_t piece_bytes; /* for the job's work: the size of a read; 0 if the queue has stopped */
+    size_t piece_bytes; /* read size for the job to use; 0 if the queue has stopped */
     struct read_times times; /* set by the job's work */
 };
 
@@ -50,7 +51,7 @@ uint32_t background_done(struct store *s, const struct background_job *place);
 void background_note_write(struct store *s, uint64_t took_us);
 /* Updates s->background with the writes of the other cores. */
 void background_refresh(struct store *s);
-/* Does any core write, as of the last refresh? */
+/* Returns true if any core was writing at the last background_refresh(). */
 bool background_is_busy(const struct store *s);
 
 /* Charges a scrub step to the disk's rate. Returns when the store may take its next step. */

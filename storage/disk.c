@@ -53,7 +53,7 @@ void disk_expect_appends(struct disk *d, uint64_t stores)
         members[i % STORE_JOURNALS] |= UINT64_C(1) << (i / STORE_JOURNALS);
     }
     for (int k = 0; k < STORE_JOURNALS; k++) {
-        if ((members[k] & (members[k] - 1)) != 0) { /* a single member has nobody to wait for */
+        if ((members[k] & (members[k] - 1)) != 0) { /* a journal with a single member never waits */
             shared_journal_expect(&d->journals[k], members[k]);
         }
     }

@@ -26,7 +26,7 @@ struct space_request {
 struct disk {
     /* Number of stores that have joined, and number that have not left yet. */
     uint32_t count, users;
-    int lock; /* of the data directory; -1: none */
+    int lock; /* descriptor that locks the data directory, or -1 */
     struct shared_journal
         journals[STORE_JOURNALS]; /* store i writes to journal i % STORE_JOURNALS */
 
@@ -38,7 +38,7 @@ struct disk {
         struct env_poller *home;
         struct space_request
             request; /* stored here, because it may outlive the store that sent it */
-        struct bypass_report report; /* stored here for the same reason */
+        struct bypass_report report; /* stored here, because the report may outlive its sender */
     } members[DISK_STORES_MAX];
 };
 
@@ -47,5 +47,6 @@ enum err disk_join(struct store *s, const struct store *other);
 /* Removes `s` from its disk. The last store to leave frees the disk. If that happens in store_close(), it first drops the pending job
  * events of all members. It is safe to call this for a store that has not joined. */
 void disk_leave(struct store *s);
-/* Any core: the stores with these bits are about to get appends that belong into the same groups. */
+/* Announces that the stores in the bit mask are about to get appends, which should share a group commit. Any core
+ * may call this. */
 void disk_expect_appends(struct disk *d, uint64_t stores);

@@ -21,7 +21,7 @@ enum load_source {
 
 struct load {
     struct store_job job;
-    struct background_job place; /* if is_backlog */
+    struct background_job place; /* used only if is_backlog is set */
 
     /* Only the log's core uses these fields. */
     struct plog_read_work *work; /* the read that needs this load; NULL for a read-ahead */

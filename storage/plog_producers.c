@@ -21,13 +21,14 @@ enum {
     SPILL_PERCENT = 70,
     REFUSE_PERCENT = 90,
     SPILL_CHUNKS_MIN = 4, /* a core with fewer chunks of the budget leaves spilling to the others */
-    FEW_PRODUCERS = 4,    /* a log with at most this many is never held back */
-    PINNED_BYTES_FREE = 2048, /* a log may always pin this much */
-    PINNED_PART = 4,          /* and at most this part of the node's limit */
+    /* A log with at most this many producers is not throttled when spills fall behind. */
+    FEW_PRODUCERS = 4,
+    PINNED_BYTES_FREE = 2048, /* a log may always have this much state that cannot be spilled */
+    PINNED_PART = 4,          /* such state may take at most 1/PINNED_PART of the node's limit */
     MARKS_MAX = PRODUCERS_PER_LOG_MAX * 3 / 2,
     OPEN_STEP_PRODUCERS = 2048,
     SCRATCH_PRODUCERS_MAX = 256,
-    RUNNING_MAX = 2, /* jobs of a core that read, and as many that write */
+    RUNNING_MAX = 2, /* most read jobs per core, and most write jobs per core */
     CHECK_US = US_PER_S,
     EXPORT_KEPT_US = 10 * US_PER_S,
     WARN_US = 60 * US_PER_S,
@@ -36,20 +37,20 @@ enum {
 struct spill_export {
     enum { EXPORT_NONE, EXPORT_WANTED, EXPORT_READY } state;
     int64_t offset;
-    uint64_t version, until_us; /* of a ready one */
+    uint64_t version, until_us; /* log version and expiry time of a finished export */
     struct buf snapshot;
 };
 
-/* What a log waits for. */
+/* The pending spills, loads and exports of one log. */
 struct spill_work {
     struct list_link link; /* in store_spill.works */
     struct plog *log;
     struct spill_task *task; /* the running job, or NULL */
     bool wants_write, wants_sweep, wrote_last;
-    int64_t ids[PRODUCERS_LOAD_MAX]; /* to load */
+    int64_t ids[PRODUCERS_LOAD_MAX]; /* producers to load */
     size_t id_count;
     struct spill_export exports[PLOG_EXPORT_COUNT];
-    enum err read_err; /* of the last load or export; reported until read_after_us */
+    enum err read_err; /* error of the last load or export; reported until read_after_us */
     uint64_t read_after_us;
 };
 
@@ -155,7 +156,7 @@ bool plog_admits_producer(struct plog *l, const struct batch_header *header)
 
 /* ---- jobs ---- */
 
-/* Changes when the log is truncated or reset, or when its list of files loses an entry. */
+/* Returns a number that changes when the log is truncated or reset, or when a spill file is dropped from its list. */
 static uint64_t version_of(const struct plog *l)
 {
     return ((uint64_t)l->cut_count << 32) + producers_generation(l->producers);
@@ -169,7 +170,7 @@ static bool may_warn(struct store *s)
     return may;
 }
 
-/* Until a reset is durable, the checkpoint on disk needs its files. */
+/* Returns true if unlisted spill files may be removed. Until a reset is durable, the checkpoint on disk still needs them. */
 static bool may_sweep(const struct plog *l)
 {
     return !l->cut.pending && !l->must_checkpoint;
@@ -351,7 +352,7 @@ static void task_start(struct spill_work *w, bool writes)
     struct spill_task *t = mem_zalloc(1, sizeof(*t));
 
     if (t == NULL) {
-        return; /* until the next check */
+        return; /* the next check tries again */
     }
     t->task = (struct plog_task){task_work, task_done};
     t->log = l;
@@ -431,7 +432,7 @@ static void work_tidy(struct spill_work *w, uint64_t now_us)
     }
 }
 
-/* Lets the log with the most producers spill, if it should. */
+/* Selects the log with the most producers for a spill, if a spill is needed. */
 static void select_log(struct store *s)
 {
     size_t most = is_above(s, SPILL_PERCENT) ? 1 : PRODUCERS_PER_LOG_MAX;
@@ -532,7 +533,8 @@ static enum err spill_blocking(struct plog *l, bool is_last)
                                                                                               : OK;
 }
 
-/* True if the producer state alone, without copies, exceeds the memory for all state, and this log pins a notable part. */
+/* True if the producer state alone, without copies, exceeds the memory for all state, and this log has a notable
+ * amount of state that cannot be spilled. */
 static bool cannot_fit(const struct plog *l)
 {
     const struct memory_account *a = account_of(l->store);

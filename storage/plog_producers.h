@@ -11,7 +11,7 @@
 /* Returns OK if plog_producers() has all that the log knows about this producer. A leader needs that before it validates a batch or a
  * marker. Otherwise starts to load the producer and returns ERR_AGAIN, or returns the error of a recent attempt. */
 enum err plog_load_producer(struct plog *l, int64_t producer_id);
-/* False if this batch needs memory that spilling cannot free. Counts the refusal. */
+/* Returns false if this batch needs memory that spilling cannot free. Counts the refusal. */
 bool plog_admits_producer(struct plog *l, const struct batch_header *header);
 /* Forgets the producers that have been idle since before `before_ms`, in memory and on disk. */
 void plog_expire_producers(struct plog *l, int64_t before_ms);
@@ -23,14 +23,15 @@ enum plog_export { PLOG_EXPORT_FOR_REPLICA, PLOG_EXPORT_FOR_BUCKET, PLOG_EXPORT_
 enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t offset,
                                struct buf *out);
 
-/* ---- for storage ---- */
+/* ---- internal to storage ---- */
 
 struct log_spill {
     size_t charged_bytes;
-    size_t count_at_open;    /* producers left in memory by the last spill of startup */
-    uint64_t write_after_us; /* the last spill failed, or found nothing to write */
-    int32_t files_on_disk;   /* listed or not */
-    bool has_failed;         /* the last spill */
+    size_t count_at_open; /* producers left in memory by the last spill of startup */
+    /* No spill starts before this time, because the last spill failed or had nothing to write. */
+    uint64_t write_after_us;
+    int32_t files_on_disk;   /* number of spill files, including unlisted files */
+    bool has_failed;         /* the last spill failed */
     struct spill_work *work; /* NULL if the log has nothing to do */
 };
 
@@ -41,7 +42,7 @@ struct store_spill {
     bool has_news;           /* a job may be ready to start */
     bool is_behind;          /* the memory is full, and spills are running */
     bool has_large_log;      /* a log may have more than PRODUCERS_PER_LOG_MAX */
-    uint64_t quiet_until_us; /* for warnings */
+    uint64_t quiet_until_us; /* warnings are suppressed until this time */
 };
 
 /* Call after the log's producer state has changed. */
@@ -51,7 +52,7 @@ bool spill_holds_back(const struct plog *l);
 /* Blocks. Call after each batch that startup scans, and with `is_last` at the end. Returns ERR_NOSPACE if neither memory nor the disk has
  * room, and ERR_IO if what cannot be spilled does not fit. */
 enum err spill_at_open(struct plog *l, bool is_last);
-/* The log is being freed, or its store is. */
+/* Call when the log or its store is being freed. */
 void spill_detach(struct plog *l);
 void spill_run(struct store *s);
 uint64_t spill_deadline_us(const struct store *s);

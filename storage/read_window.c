@@ -18,7 +18,8 @@
 enum {
     WINDOW_BYTES_FIRST = 1 << 20,
     WINDOW_BYTES_MAX = READ_DEPTH_MAX * READ_PIECE_BYTES_MAX,
-    /* Many small reads make the queue even. A few large ones end their jobs sooner, so that the window can grow. */
+    /* Number of reads into which the window is divided. Many small reads keep the disk's queue even. A few large
+     * reads finish their jobs sooner, so that the window can grow. */
     PIECES = 8,
     STARTING_PIECES = 4,
     BLOCK_BYTES = 4096,
@@ -104,7 +105,8 @@ static void add_usual(struct read_window *w, uint64_t took_us)
     w->usual_us[w->usual_count++ % READ_WINDOW_SAMPLES] = took_us;
 }
 
-/* About the 90th percentile, which includes the normal variation but not rare stalls. 0: unknown. */
+/* Returns the usual duration of a write, or 0 if unknown. This is about the 90th percentile, which includes normal
+ * variation but not rare stalls. */
 static uint64_t usual_us(const struct read_window *w)
 {
     size_t count = (size_t)MIN(w->usual_count, (uint64_t)READ_WINDOW_SAMPLES);

@@ -16,14 +16,14 @@ enum {
 
 struct read_window {
     size_t bytes;
-    size_t used_bytes; /* one piece for each running job */
+    size_t used_bytes; /* sum of the read sizes of the running jobs */
     uint32_t depth;    /* running jobs */
     bool is_starting;  /* reads do not seem to delay writes, so the window grows fast */
     bool was_limiting; /* the window has held back a job since the last decision */
     uint32_t calm;     /* rises while writes are as fast as usual, and falls otherwise */
     uint32_t delays;   /* decisions in a row that found the writes delayed */
 
-    uint64_t read_us, read_us_min; /* duration of a read: recently, and at best; 0: unknown */
+    uint64_t read_us, read_us_min; /* recent and shortest duration of a read; 0 if unknown */
     uint64_t job_ended_us;
     uint64_t overfull_us; /* when more than the window was last in use */
     uint64_t written_us;  /* end of the last write; 0: none */
@@ -33,7 +33,8 @@ struct read_window {
     uint64_t usual_us[READ_WINDOW_SAMPLES]; /* a ring: durations of writes that no read delayed */
     uint64_t usual_count;
     uint64_t decided_us;
-    uint64_t write_us_sum, write_count; /* writes beside reads, since the last decision */
+    /* Total duration and number of the writes that overlapped reads since the window was last adjusted. */
+    uint64_t write_us_sum, write_count;
 };
 
 /* The durations of a job's direct reads of any size; 0: it made none. */
@@ -44,7 +45,7 @@ struct read_times {
 void read_window_init(struct read_window *w);
 /* Admits a job, and returns the size of its reads. Returns 0 if the job must wait until another one has ended. */
 size_t read_window_take(struct read_window *w, uint64_t now_us);
-/* Ends a job. */
+/* Call when a job has ended. Releases the job's share of the window. */
 void read_window_return(struct read_window *w, size_t piece_bytes, struct read_times times,
                         uint64_t now_us);
 /* Reports a write and sync of the journal that has just ended. */

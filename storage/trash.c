@@ -163,7 +163,8 @@ static void journals_done(struct store *s, struct store_job *j)
     trash_drop(j);
 }
 
-/* With the journal's lock. Returns NULL if there is nothing to do, or no memory. */
+/* Creates a job that removes journal files. Returns NULL if there is nothing to remove, or if out of memory. The
+ * caller holds the journal's lock. */
 static struct trash_job *journals_job(struct store *s, struct journal *files)
 {
     char path[ENV_PATH_BYTES];

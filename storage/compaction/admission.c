@@ -8,7 +8,7 @@
 #include "storage/storage_internal.h"
 
 enum {
-    /* Parts of the most that the budget can give. Requests and caches need the rest. */
+    /* Divisors of the largest amount that the memory budget can give to compaction. Requests and caches need the rest. */
     ONE_MAP_PART = 8,
     ALL_PASSES_PART = 3,
     WITH_URGENT_PART = 2,
@@ -55,7 +55,7 @@ static void set_grant(struct store *s, size_t bytes)
     own->bytes = bytes;
 }
 
-/* Queues the claim, and drops the abandoned ones. Returns true if it is the first. */
+/* Queues the claim `own`, and drops abandoned claims. Returns true if `own` is first in the queue. */
 static bool take_place(struct compaction_admission *a, struct compaction_claim *own,
                        uint64_t now_us)
 {

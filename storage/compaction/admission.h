@@ -14,11 +14,11 @@ struct store;
 struct compaction_admission {
     struct mutex lock;
     struct list queue; /* struct compaction_claim, oldest first */
-    uint32_t passes;   /* that are running */
-    size_t bytes;      /* that they were granted */
+    uint32_t passes;   /* number of running compaction passes */
+    size_t bytes;      /* memory granted to the running passes */
 };
 
-/* A store's place in the queue, which the lock guards too, or its grant. */
+/* A store's request for memory: a place in the queue, or a grant. The admission lock also guards the place in the queue. */
 struct compaction_claim {
     struct list_link link;
     uint64_t asked_us;
@@ -33,5 +33,5 @@ size_t compaction_map_bytes_max(const struct store *s);
 bool compaction_admit(struct store *s, size_t bytes, bool is_urgent);
 /* Raises the grant to `bytes`, which the running pass already uses. Returns how many passes run. */
 uint32_t compaction_grant_update(struct store *s, size_t bytes);
-/* Returns the store's grant and its place in the queue, if it has them. */
+/* Releases the memory granted to the store, and removes the store from the queue. */
 void compaction_grant_return(struct store *s);

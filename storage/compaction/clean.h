@@ -49,7 +49,8 @@ struct cleaning {
     uint64_t secret[2];
     /* Sorted int64_t last offsets of the batches that producer state refers to. They are kept even if emptied. */
     struct buf remembered;
-    struct spill_files spilled; /* the first step adds their batches to `remembered` */
+    /* The first step adds the batches of spilled producers to `remembered`. */
+    struct spill_files spilled;
 
     struct clean_transactions transactions;
     bool trims; /* set by clean_trim() */

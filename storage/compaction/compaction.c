@@ -21,7 +21,7 @@
 #include "storage/plog.h"
 
 enum {
-    BUFFERS = 3, /* of a piece each: one to read, and up to two to write */
+    BUFFERS = 3, /* I/O buffers of a pass: one for reading, up to two for writing */
     IDLE_US = 1000 * 1000,
     PIECE_BYTES = 2 << 20,
     GENTLE_PIECE_BYTES = 256 << 10,
@@ -39,7 +39,7 @@ struct compaction {
     struct cleaning cleaning;
     enum clean_next next;
     uint64_t due_us; /* when the next step may start */
-    uint32_t passes; /* that share the I/O limit */
+    uint32_t passes; /* number of passes that share the I/O limit */
     double io_bytes_per_second;
     bool running, hurries;
     bool trims; /* a copy of cleaning.trims, because a helper owns `cleaning` while a step runs */
@@ -75,7 +75,7 @@ uint64_t plog_uncompacted_bytes(const struct plog *l)
     return g == NULL ? 0 : plog_last_segment(l)->at - g->at;
 }
 
-/* -- is there enough to do? -- */
+/* -- deciding whether to compact -- */
 
 struct survey {
     uint32_t count; /* segments that may be compacted */
@@ -437,7 +437,7 @@ static bool admit(const struct plog *l, const struct plog_compaction *c, const s
         v->trims ? 0 : MIN(*map_bytes_max, key_map_bytes((uint64_t)(v->end - l->clean_to)));
     size_t piece = (size_t)MIN(plog_bytes(l), (uint64_t)PIECE_BYTES);
 
-    /* The marks, and a part of the map while it grows, each take up to one part more. */
+    /* The map's `marks` bitmap and a resize each need up to 1/KEY_MAP_PARTS of extra memory. */
     return compaction_admit(
         l->store, sizeof(struct compaction) + map + 2 * map / KEY_MAP_PARTS + BUFFERS * piece,
         v->trims);

@@ -2,8 +2,8 @@
  *
  * ROOM     The credit of all members and their waiting parts (journal.promised) always fit into one file together. Each is counted in
  *          whole blocks with a group header, so it does not matter how the parts are divided into groups.
- * SIZE     Together they are about one group at most, which bounds the memory whatever the number of members. A single busy member
- *          may take all of it.
+ * SIZE     The credit and the waiting parts together are about one group at most, which bounds the memory whatever the
+ *          number of members. A single busy member may take that whole amount.
  * FAIRNESS Beyond that, each member may have a small part, so that light traffic never waits for heavy traffic. And for each group, one
  *          of the members that were refused may add an entry of any size. They take turns.
  */
@@ -12,9 +12,10 @@
 #include "base/mem.h"
 
 enum {
-    SMALL_PARTS_BYTES = 1 << 20, /* of all members together */
-    BUFFERS_BYTES_MAX = 8 << 20, /* beyond this sum, members free large buffers after each part */
-    CREDIT_AHEAD_MIN = 16 << 10, /* borrowed beyond the need, to save the next locks */
+    SMALL_PARTS_BYTES = 1 << 20, /* divided equally among the members (see FAIRNESS) */
+    /* If all buffers together exceed this size, members free their large buffers after each write. */
+    BUFFERS_BYTES_MAX = 8 << 20,
+    CREDIT_AHEAD_MIN = 16 << 10, /* extra credit to borrow, so that the next entries need no lock */
     CREDIT_AHEAD_MAX = 256 << 10,
 };
 
@@ -25,7 +26,8 @@ static size_t small_part_bytes(const struct shared_journal *j)
 
 /* -- credit -- */
 
-/* With the lock: raises the credit to at least `need`, if the files then still have `beside` bytes of room. */
+/* Raises the member's credit to at least `need` bytes. Returns false if the journal would then have fewer than
+ * `beside` bytes free. The caller holds the lock. */
 static bool borrow(struct journal_member *m, size_t need, uint64_t beside)
 {
     struct journal *f = &m->shared->files;
@@ -44,7 +46,7 @@ static bool borrow(struct journal_member *m, size_t need, uint64_t beside)
     return true;
 }
 
-/* With the lock: borrow() for an entry that can wait for a later group. */
+/* Like borrow(), for an entry that can wait for a later group. Applies the FAIRNESS rule above. The caller holds the lock. */
 static bool borrow_fairly(struct journal_member *m, size_t need)
 {
     struct shared_journal *j = m->shared;
@@ -111,7 +113,8 @@ bool journal_wants(struct journal_member *m, size_t payload)
     return need <= m->credit;
 }
 
-/* The Raft core cannot postpone a vote, a truncation, a snapshot or its own entries. A replica that is refused one has to restart. */
+/* The Raft core cannot postpone a vote, a truncation, a snapshot or its own entries. If the journal refuses such
+ * an entry, the replica has to restart. */
 static bool is_urgent(const struct journal_entry *entry)
 {
     return entry->is_urgent || entry->kind == JOURNAL_NOTE || entry->kind == JOURNAL_TRUNCATE ||

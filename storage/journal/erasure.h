@@ -18,9 +18,10 @@ struct erasure {
     uint64_t poll_us;
 
     uint64_t trimmed_us; /* next call of trimmed_erase_due(); 0: never */
-    bool
-        retire_wanted; /* retire all journal files as soon as the entries of that time are in them */
-    uint64_t retire_after;   /* journal_member.parts_durable at which they are, at the latest */
+    /* All journal files are to be retired once the pending entries have been written. */
+    bool retire_wanted;
+    /* Value of journal_member.parts_durable by which the pending entries have been written. */
+    uint64_t retire_after;
     bool busy;               /* a job is cleaning corrupt journal files and quarantine files */
     struct buf deleted_keys; /* struct plog_key of failed logs that were deleted */
 };

@@ -1,6 +1,7 @@
-/* storage/journal/gather.c: a group waits only for cores that are on their way.
+/* storage/journal/gather.c: delays a group commit only for cores that are expected to add entries soon.
  *
- * AWAITED  These cores are known to end a turn soon: those of a request to several partitions, and those that the last group has woken.
+ * AWAITED  These cores are known to end a turn soon: the cores that serve a request to several partitions, and the
+ *          cores that the last group has woken.
  *          A core that keeps the others waiting for PATIENCE_US is late, and is not awaited again until it has run.
  * WAVES    A follower does not see the request: each of its cores gets the records over a connection of its own. A wave is a run of
  *          such parts from different members. If waves repeat with the same members, the first part of the next one waits for the rest.
@@ -10,9 +11,9 @@
 #include "storage/journal/gather.h"
 
 enum {
-    PATIENCE_US = 1000,       /* without any arrival */
+    PATIENCE_US = 1000,       /* longest wait while no awaited member arrives */
     WAVE_US_PER_MEMBER = 200, /* bounds the whole wait for a wave */
-    WAVE_GAP_US = 10 * 1000,  /* of silence ends a wave */
+    WAVE_GAP_US = 10 * 1000,  /* a pause of this length ends a wave */
     WAVE_MEMBERS_MIN = 3,
     TRUST_MAX = 3,
 };
@@ -25,7 +26,7 @@ void gather_await(struct gather *g, uint64_t members, uint64_t now_us)
 
 void gather_arrive(struct gather *g, uint64_t member, uint64_t now_us)
 {
-    if ((g->late & member) != 0) { /* the machine was busy, and the other late members follow */
+    if ((g->late & member) != 0) { /* the machine was busy, so expect the other late members soon */
         g->awaited |= g->late;
         g->late = 0;
     }

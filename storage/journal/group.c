@@ -1,9 +1,9 @@
 /* storage/journal/group.c: joins the members' parts into groups, and tells each member the result.
  *
- * STEPS    1 Members hand in their parts. 2 When no group is in flight and nobody is awaited (gather.c), a member becomes the writer.
+ * STEPS    1 Members hand in their parts. 2 When no group is in flight and no member is awaited (gather.c), a member becomes the writer.
  *          3 It writes and syncs all parts as one group. 4 It wakes their members.
  * QUEUE    While a group is in flight, members keep their parts open, so that later entries still join them. They are woken and awaited
- *          when it ends. One that comes too late for the next group may hand in at any time, so a slow core is not left out for ever.
+ *          when it ends. A member that comes too late for the next group may hand in at any time, so a slow core is not left out for ever.
  * FAILURE  A failed group fails every member that has a part or credit, because the room that they were promised is gone.
  * OWING    A failed group may have reached the disk, or only the page cache, and startup secures only a journal's last group
  *          (last_group.c). So the next group must repeat or truncate all of it: it waits for a part of each of its members.
@@ -129,7 +129,7 @@ void journal_retry_impossible(struct journal_member *m, const char *cause)
     journal_unlock(m);
 }
 
-/* -- 1: parts -- */
+/* -- step 1: submitting parts -- */
 
 /* Announcements are ignored once a part waits. Otherwise a stream of requests could delay that part for ever. */
 void shared_journal_expect(struct shared_journal *j, uint64_t members)
@@ -197,9 +197,10 @@ bool journal_hand_in(struct journal_member *m, struct journal_offer offer)
     return has_part;
 }
 
-/* -- 2: the next group -- */
+/* -- step 2: starting the next group -- */
 
-/* Chooses the oldest parts that fit into a group and into a file; after a failure, those that are owed. *len: of the group, unpadded. */
+/* Chooses the oldest parts that fit into a group and into a file. After a failure, chooses the parts of the failed
+ * group's members. Sets *len to the size of the group without padding. */
 static uint64_t choose_parts(const struct shared_journal *j, size_t *len)
 {
     uint64_t chosen = 0;
@@ -231,7 +232,7 @@ uint64_t group_due_us(const struct shared_journal *j)
     return j->lane == NULL ? 0 : MAX(j->paused_until_us, gather_due_us(&j->gather));
 }
 
-/* The writer reads the parts without the lock: a member does not touch `flying` until it has news of it. */
+/* The writer reads the parts without the lock: a member does not touch `flying` until it is notified of the result. */
 static enum err begin_group(struct journal_member *writer, uint64_t chosen, size_t len)
 {
     struct shared_journal *j = writer->shared;
@@ -258,7 +259,8 @@ static enum err begin_group(struct journal_member *writer, uint64_t chosen, size
     return OK;
 }
 
-/* A kept part has no credit, and a file on a full disk is smaller than was promised. So a group may have to wait for a free file. */
+/* A group may have to wait for a free file: no room is reserved for a part that is retried, and a file that is
+ * created on a full disk is smaller than planned. */
 static bool try_begin(struct journal_member *writer)
 {
     struct shared_journal *j = writer->shared;
@@ -296,7 +298,7 @@ struct journal_write *journal_group_begin(struct journal_member *m)
     return begun ? &j->files.write : NULL;
 }
 
-/* -- 4: results -- */
+/* -- step 4: reporting the result -- */
 
 /* False only at shutdown, if another member has adopted the group. */
 static bool is_writing(const struct journal_member *m)

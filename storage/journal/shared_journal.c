@@ -1,7 +1,7 @@
 /* storage/journal/shared_journal.c: the lock of a journal, its members, and the recycling of the files that they share.
  *
- * UNLOCK   Whatever a member has changed, journal_unlock() draws the consequences: it recycles files, publishes the view, decides who
- *          begins the next group, and wakes the members that must act. So no caller can forget one of these.
+ * UNLOCK   Whatever a member has changed, journal_unlock() does the follow-up work: it recycles files, publishes the view, decides who
+ *          begins the next group, and wakes the members that must act. So no caller can forget a step.
  * RECYCLE  When half of the journal is used, an entry finds no room or the oldest file is retired, the members with older pins are
  *          woken. Each flushes and syncs its own logs (sync.c), and moves its pin. A member that has written nothing is never woken.
  */
@@ -24,11 +24,12 @@ static uint64_t release_below(const struct journal *f)
 {
     uint64_t used = journal_used(f);
 
+    /* Limit the file count too: files may be small. */
     if (!f->wanted && !journal_is_draining(f) && used <= f->bytes_max / 2 &&
-        f->used.len <= f->bytes_max / f->file_bytes / 2) { /* small files are many */
+        f->used.len <= f->bytes_max / f->file_bytes / 2) {
         return 0;
     }
-    /* An append that no file beside the current one can take needs that one as well. */
+    /* If room is needed and only the current file is in use, members must release the current file too. */
     return f->used.len <= 1 && (f->wanted || used >= f->bytes_max) ? UINT64_MAX
                                                                    : journal_generation(f);
 }
@@ -84,7 +85,8 @@ static void publish_view(struct shared_journal *j)
         return;
     }
     j->view = v;
-    j->to_wake |= v.merged_bytes != old.merged_bytes ? 1 : 0; /* journal_memory_bytes() */
+    /* Wake the first member, which accounts for the shared buffer in journal_memory_bytes(). */
+    j->to_wake |= v.merged_bytes != old.merged_bytes ? 1 : 0;
     shared_journal_notify(j, j->present);
     for (uint64_t rest = j->present; rest != 0; rest &= rest - 1) {
         const struct journal_member *m = shared_journal_first(j, rest);
@@ -93,7 +95,8 @@ static void publish_view(struct shared_journal *j)
     }
 }
 
-/* A group that is ready is begun by the member that sees it first. One that still gathers needs only one member with a timer. */
+/* Returns when this member should try to begin the next group. Any member may begin a group that is ready. While
+ * the group still waits for parts, only one member sets a timer. */
 static uint64_t due_for(struct journal_member *m)
 {
     struct shared_journal *j = m->shared;
@@ -230,7 +233,7 @@ uint64_t journal_erasure_due_us(struct journal_member *m, uint64_t delay_us)
     return due_us;
 }
 
-/* -- life -- */
+/* -- startup and shutdown -- */
 
 enum err shared_journal_init(struct shared_journal *j, struct env *env)
 {

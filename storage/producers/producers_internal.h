@@ -18,33 +18,34 @@ struct producer_entry {
     struct list_link by_age;
     int64_t id;
     int64_t append_time_ms;
-    int32_t coordinator_epoch; /* of its markers; -1: none */
-    int64_t last_end;          /* offset of the newest one; -1 */
-    int64_t last_timestamp;    /* of the newest batch or marker */
-    int64_t spilled_end;       /* its batches below this offset are in spill files */
+    int32_t coordinator_epoch; /* coordinator epoch of the producer's markers, or -1 */
+    int64_t last_end;          /* offset of the producer's newest marker, or -1 */
+    int64_t last_timestamp;    /* timestamp of the newest batch or marker */
+    int64_t spilled_end;       /* the producer's batches below this offset are in spill files */
     struct kept_batch batches[PRODUCER_BATCHES_KEPT]; /* oldest first */
-    int16_t epochs[PRODUCER_BATCHES_KEPT];            /* of the batches; never falls */
-    uint8_t count;                                    /* 1..PRODUCER_BATCHES_KEPT */
+    int16_t epochs[PRODUCER_BATCHES_KEPT]; /* producer epoch of each batch; never decreases */
+    uint8_t count;                         /* 1..PRODUCER_BATCHES_KEPT */
     bool whole;
     bool is_partial;  /* the spill files may have batches that are missing here */
-    bool is_spilling; /* it has not changed since the last spill selected it */
+    bool is_spilling; /* the entry has not changed since the last spill selected it */
 };
 
 struct producers {
     struct map by_id;
-    struct list by_age; /* idle longest first */
+    struct list by_age; /* producers, longest idle first */
     struct transactions *transactions;
     struct refused refused;
     uint64_t seed;
 
     struct spill_files files;
-    bool can_append;          /* to the last file */
-    ARRAY_OF(int64_t) absent; /* ids without an entry that a load did not find; oldest first */
+    bool can_append; /* the next spill may append to the last file */
+    /* Producer ids that are neither in memory nor in the spill files, oldest first. */
+    ARRAY_OF(int64_t) absent;
     size_t pinned_count;
     uint64_t generation;
 };
 
-/* producers.c */
+/* -- defined in producers.c -- */
 
 /* Returns NULL if the producer is not in memory. */
 struct producer_entry *producer_find(const struct producers *p, int64_t id);
@@ -53,7 +54,7 @@ struct producer_entry *producer_remember(struct producers *p, int64_t id);
 void producer_forget(struct producers *p, struct producer_entry *one);
 void producer_keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch);
 
-/* spill.c */
+/* -- defined in spill.c -- */
 
 /* Sets is_partial of a new entry. */
 void spill_note_new(struct producers *p, struct producer_entry *one);

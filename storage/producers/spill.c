@@ -13,7 +13,8 @@ enum {
     FILE_BATCHES = 16384, /* a file with this many records gets no more */
     BUCKETS_PER_PRODUCER_MAX = 8,
     ABSENT_MAX = 2 * PRODUCERS_LOAD_MAX,
-    /* Below feature level 5 a redrive's marks are ordinary producers with large ids. A log pins this many. */
+    /* Below feature level 5, a dead-letter redrive records its progress as ordinary producers with large ids. A
+     * log keeps this many of them in memory. */
     PLAIN_MARKS_PINNED = 32,
 };
 

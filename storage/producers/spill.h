@@ -15,7 +15,7 @@
 
 enum { PRODUCERS_LOAD_MAX = 64 };
 
-/* Changes when the state is truncated or cleared. */
+/* Returns a number that changes when the state is truncated or cleared. */
 uint64_t producers_generation(const struct producers *p);
 int32_t producers_file_count(const struct producers *p);
 /* Copies the list of files. The caller frees out->at. May return ERR_NOMEM. */
@@ -35,7 +35,7 @@ enum err producers_spill_begin(struct producers *p, int percent, uint64_t random
 /* Call after spill_file_append() has succeeded. Frees the selected producers that stayed idle, and returns their number. */
 size_t producers_spill_end(struct producers *p, const struct producers_spill *spill);
 
-/* True if the files can add nothing to what memory knows about this producer. */
+/* Returns true if the producer's state in memory is complete, so that the spill files need not be read. */
 bool producers_is_loaded(const struct producers *p, int64_t producer_id);
 /* Merges a record of the files into memory. May return ERR_NOMEM. */
 enum err producers_merge(struct producers *p, const struct spilled_batch *b);

@@ -19,11 +19,11 @@ struct spilled_batch {
 };
 
 struct spill_file {
-    int64_t number;            /* in the file's name */
-    int64_t count;             /* of the records that are synced */
-    int64_t id_min, id_max;    /* of their producers */
-    int64_t newest_ms;         /* their largest append_time_ms */
-    int64_t end;               /* a record of this offset or a later one was truncated */
+    int64_t number;         /* the number in the file's name */
+    int64_t count;          /* number of synced records */
+    int64_t id_min, id_max; /* range of the producer ids in the file */
+    int64_t newest_ms;      /* largest append_time_ms in the file */
+    int64_t end;            /* records at or after this offset are invalid: the log was truncated */
     int64_t expired_before_ms; /* a record with an earlier append_time_ms has expired */
 };
 

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 enum {
-    MARKERS_FOUND_MAX = PRODUCER_BATCHES_KEPT, /* of one producer */
-    EXPORT_PRODUCERS_MAX = 15000,              /* so many fit into a manifest of tiered storage */
+    MARKERS_FOUND_MAX = PRODUCER_BATCHES_KEPT, /* limit per producer */
+    EXPORT_PRODUCERS_MAX = 15000,              /* this many fit into a tiered storage manifest */
 };
 
 /* ---- loads ---- */
@@ -22,7 +22,7 @@ struct search {
     struct spill_job *job;
     size_t finished_count;
     struct search_progress {
-        int64_t oldest_offset; /* of the batches that were found */
+        int64_t oldest_offset; /* lowest offset of the batches found so far */
         int batches, markers;
     } of[PRODUCERS_LOAD_MAX];
 };

@@ -9,7 +9,7 @@
 enum spill_job_kind {
     SPILL_WRITE,  /* appends `spill` to its file */
     SPILL_LOAD,   /* finds the newest batches of the producers `ids` */
-    SPILL_EXPORT, /* turns `snapshot` into one that needs no files, as of `offset` */
+    SPILL_EXPORT, /* adds the spilled producers to `snapshot`, as of `offset` */
 };
 
 struct spill_job {

@@ -55,7 +55,8 @@ static void worker_run(void *context, uint32_t index)
         enum err e = plog_open(one->store, &one->config, &l);
         one->store->recovery = a->recovery;
         if (e != OK) {
-            break; /* a single thread may have the memory or the descriptors that were lacking */
+            /* plog_open() retries later on one thread, which needs less memory and fewer descriptors. */
+            break;
         }
         recovery_known_log(w, &l->key)->log = l;
     }

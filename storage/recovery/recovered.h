@@ -113,7 +113,8 @@ struct recovered_log *recovery_log(const struct store_recovery *r, const struct 
 /* Records that this log was opened, so that its directory is not removed as an orphan. Can fail with ERR_NOMEM. */
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
-/* Returns that record, or NULL. Its `log` is set while a log that was opened ahead (open_ahead.h) waits for its owner. */
+/* Returns the record that recovery_known() made, or NULL. Its `log` is set while a log that was opened ahead
+ * (open_ahead.h) waits for its owner. */
 struct recovered_log *recovery_known_log(const struct store_recovery *r,
                                          const struct plog_key *key);
 /* Blocks. Appends the directory of every log that was not opened, each with a NUL. */
@@ -134,6 +135,6 @@ void recovery_skip(struct recovered_log *log, size_t count);
  * ERR_NOMEM. Defined in raft_state.c. */
 enum err raft_recover_note(struct plog *l, const struct checkpoint *c, struct recovered_log *from);
 
-/* last_group.c: Blocks. Syncs the last group of writes in each journal. If that fails, a power failure can still lose them.
- * May return ERR_NOMEM. */
+/* Syncs the last group of writes in each journal. If that fails, a power failure can still lose these writes.
+ * Blocks. Can fail with ERR_NOMEM. Defined in last_group.c. */
 enum err recovery_save_last(struct store_recovery *r);
