@@ -10,7 +10,8 @@
 
 enum {
     LEFT_FREE_PART = 8, /* a kind leaves 1/8 of the available memory to the others */
-    /* With two unused chunks on every core, a kind of state strands 0.2 % of its pool, and a kind of buffer 0.8 %. */
+    /* Each core may hold two unused chunks per kind. That wastes up to 0.2 % of the pool for a kind of state, and
+     * 0.8 % for a kind of buffer. */
     STATE_CHUNKS_PER_CORE = 1024,
     BUFFER_CHUNKS_PER_CORE = 256,
     CHUNK_BYTES_MAX = 4 << 20,
@@ -158,7 +159,7 @@ void memory_account_open(struct memory_account *a, struct memory_budget *b, enum
     }
 }
 
-/* Of two threads that set a new peak at once, the lower one may win. */
+/* Updates the peak usage. If two threads do so at once, the lower value may be kept. */
 static void note_peak(struct memory_budget *b)
 {
     size_t bytes = 0;
@@ -207,7 +208,8 @@ void memory_release(struct memory_account *a, size_t bytes)
     memory_settle(a);
 }
 
-/* What the kind uses on the node: exact for this account, in chunks for the others. */
+/* Returns the node's usage of this account's kind: the exact bytes of this account, plus the chunks that other
+ * accounts have borrowed. */
 static size_t kind_bytes(const struct memory_account *a)
 {
     return memory_budget_used(a->budget, a->kind) - a->borrowed_bytes + a->bytes;
@@ -298,7 +300,8 @@ void memory_user_holds(struct memory_account *a, enum memory_user_type type, str
     }
 }
 
-/* Boyer and Moore's majority vote, weighted by bytes. A lead is at most the account's size, so freed memory stops counting. */
+/* Uses the Boyer-Moore majority vote, weighted by bytes. The candidate's count is capped at the account's size, so
+ * that freed memory stops counting. */
 void memory_user_adds(struct memory_account *a, enum memory_user_type type, struct bytes name,
                       size_t bytes)
 {

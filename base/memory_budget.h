@@ -43,9 +43,10 @@ enum memory_kind {
 };
 
 struct memory_kind_info {
-    const char *name;      /* in metrics, health and log lines */
-    int minimum_permille;  /* of state_bytes; for buffers, of total_bytes - state_bytes */
-    const char *when_full; /* a clause for messages */
+    const char *name; /* in metrics, health and log lines */
+    /* Guaranteed share of state_bytes, or for a buffer kind of total_bytes - state_bytes. */
+    int minimum_permille;
+    const char *when_full; /* text for messages: what happens when the limit is reached */
 };
 
 const struct memory_kind_info *memory_kind_info(enum memory_kind kind);
@@ -62,11 +63,11 @@ struct memory_budget {
 
 /* state_bytes <= total_bytes. The number of cores only sets the size of the chunks. */
 void memory_budget_init(struct memory_budget *b, size_t total_bytes, size_t state_bytes, int cores);
-/* What all accounts of the kind have borrowed. */
+/* Returns the bytes that all accounts of the kind have borrowed. */
 size_t memory_budget_used(const struct memory_budget *b, enum memory_kind kind);
-/* The same for all kinds of state together. */
+/* Returns the bytes that all kinds of state together have borrowed. */
 size_t memory_budget_state_used(const struct memory_budget *b);
-/* What the kind may use on the whole node, given what the other kinds use now. */
+/* Returns how many bytes the kind may use on the whole node, given what the other kinds use now. */
 size_t memory_budget_limit(const struct memory_budget *b, enum memory_kind kind);
 /* The limit of the kind while no other kind uses more than its minimum. It never changes. */
 size_t memory_budget_limit_max(const struct memory_budget *b, enum memory_kind kind);
@@ -91,8 +92,8 @@ struct memory_user {
 };
 
 struct memory_account {
-    /* In use. The owner may also change this field directly, as mem_counted_alloc(&a->bytes, ...) does. That is a forced charge or a
-     * release, which the budget sees at the next memory_settle(). */
+    /* Bytes in use. The owner may also change this field directly, as mem_counted_alloc(&a->bytes, ...) does. That
+     * is a forced charge or a release, which the budget sees at the next memory_settle(). */
     size_t bytes;
     size_t borrowed_bytes;
     size_t chunk_bytes;
@@ -111,7 +112,7 @@ void memory_account_close(struct memory_account *a);
 
 /* Charges `bytes` if the kind stays within its limit, or if the account has already borrowed them. Does not count a refusal. */
 MUST_CHECK bool memory_try_charge(struct memory_account *a, size_t bytes);
-/* Charges even beyond the limit: for what a replica or startup cannot refuse. */
+/* Charges `bytes` even beyond the limit. Use it for allocations that replication or startup cannot refuse. */
 void memory_charge(struct memory_account *a, size_t bytes);
 void memory_release(struct memory_account *a, size_t bytes);
 /* Borrows or returns chunks after a->bytes was changed directly. A core does this for its accounts at the end of each turn. */
@@ -122,8 +123,8 @@ static inline bool memory_is_settled(const struct memory_account *a)
     return a->bytes <= a->borrowed_bytes && a->borrowed_bytes - a->bytes <= 2 * a->chunk_bytes;
 }
 
-/* The next three read the counters of all kinds, about 200 instructions. No thread is woken when their results change, so an owner
- * that evicts or waits for memory also checks on a timer. */
+/* The next three functions read the counters of all kinds, which costs about 200 instructions. No thread is woken
+ * when their results change, so an owner that evicts or waits for memory also checks on a timer. */
 
 enum memory_pressure {
     MEMORY_PRESSURE_NONE,
@@ -142,10 +143,12 @@ size_t memory_excess(const struct memory_account *a, int percent);
 
 /* ---- The largest user of an account, which health and log lines name. An owner uses one of the two functions. ---- */
 
-/* For an owner that knows each user's total: this user now holds `bytes`. It replaces a smaller user. Report 0 when a user is gone. */
+/* Reports that this user now holds `bytes` in total. The user is recorded if it exceeds the largest user so far.
+ * Report 0 when a user is gone. */
 void memory_user_holds(struct memory_account *a, enum memory_user_type type, struct bytes name,
                        size_t bytes);
-/* For an owner without totals: this user has added `bytes`. Finds the user that adds more than all others together, if there is one. */
+/* Reports that this user has added `bytes`, for callers that keep no totals per user. Finds the user that adds
+ * more than all others together, if there is one. */
 void memory_user_adds(struct memory_account *a, enum memory_user_type type, struct bytes name,
                       size_t bytes);
 /* "client", "group", "topic" or "subject"; "" for none. */
