@@ -13,7 +13,7 @@ enum {
     NESTING_MAX = 2 * SCHEMA_DATA_NESTING_MAX + 8, /* takes up to 200 KiB of stack */
     RESULTS_MAX = 1 << 16,
     CONSTANT_PROPERTIES_MAX = 256,
-    CONSTANT_DEPTH_MAX = 3, /* of the `$ref` and `allOf` in which constants are looked for */
+    CONSTANT_DEPTH_MAX = 3, /* levels of `$ref` and `allOf` that are searched for constants */
     RESULT_STEPS_MIN = 64,  /* a cheaper check is repeated instead of remembered */
 };
 
@@ -357,7 +357,7 @@ static bool try_alternative(struct validator *v, const struct visit *at, const s
     return (!may_look_ahead || check_constants(v, at, s, 0)) && try_here(v, at, s);
 }
 
-/* If none matches and one alternative is closer than all others, its mismatch is the one reported. */
+/* If no alternative matches and one is closer than all others, its mismatch is the one reported. */
 static bool check_alternatives(struct validator *v, const struct visit *at, const struct rule *rule)
 {
     bool is_one = rule->keyword == KEYWORD_ONE_OF, is_tied = true;
