@@ -20,7 +20,7 @@
 enum { FRAMES_MAX = 16, OWN_FRAMES = 2, STACKS = 1 << 20, LINE_BYTES = 256 };
 
 struct plan {
-    _Atomic uint32_t depth; /* the callers that tell two stacks apart; 0: nothing fails */
+    _Atomic uint32_t depth; /* number of frames that identify a call stack; 0 disables failures */
     _Atomic uint32_t failures;
     _Atomic bool is_seen[STACKS];
 };
@@ -48,7 +48,7 @@ __attribute__((noinline)) static bool must_fail(void)
     uint32_t depth = plan == NULL ? 0 : plan->depth, offsets[FRAMES_MAX], count = 0;
     void *frames[FRAMES_MAX];
     char line[LINE_BYTES] = "";
-    /* One more, for the frame that a sanitizer adds. */
+    /* Capture one extra frame, because a sanitizer adds one. */
     int found =
         depth == 0 ? 0 : backtrace(frames, (int)MIN(OWN_FRAMES + depth + 1, (uint32_t)FRAMES_MAX));
 

@@ -28,7 +28,8 @@ TEST(without_memory_no_new_member_and_no_new_group_comes_in)
 
     CHECK_EQ(classic_beat(h, m[1]->member_id, m[1]->generation_id), KAFKA_NONE);
     CHECK_BEAT(h, "2 -", .group = "c", .member = "a", .epoch = 2);
-    CHECK_BEAT(h, "2 0123", .group = "c", .member = "a", .topic = "t"); /* it joins again */
+    /* The existing member rejoins. */
+    CHECK_BEAT(h, "2 0123", .group = "c", .member = "a", .topic = "t");
     fake_memory_limit(h, SIZE_MAX);
     CHECK_EQ(rig_commit(h, COMMIT(.group = "new", .topic = "t", .offset = 1)), KAFKA_NONE);
     fake_host_end(h);

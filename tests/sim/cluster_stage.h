@@ -19,7 +19,7 @@
 
 enum {
     CLUSTER_BROKERS_MAX = 12,
-    CLUSTER_VOTERS_MAX = 5, /* further brokers join the cluster that these have formed */
+    CLUSTER_VOTERS_MAX = 5, /* further brokers join the cluster that the voters have formed */
     CLUSTER_WRITERS = 3,
     CLUSTER_READERS = NODE_TOPIC_PARTITIONS,
     CLUSTER_VALUES_EACH = 150, /* values that each writer sends */
@@ -31,11 +31,11 @@ struct cluster_stage {
     int replicas;                /* replication factor; 0: one replica on each broker */
     const char *const *settings; /* extra broker settings: name, value, ..., NULL; may be NULL */
     uint32_t pause_us_max;       /* the writers' longest pause after a batch */
-    int32_t value_bytes_max;     /* 0: up to 50 */
-    uint64_t memory_bytes;       /* of each broker; 0: 64 MiB */
+    int32_t value_bytes_max;     /* 0 means 50 bytes */
+    uint64_t memory_bytes;       /* memory of each broker; 0 means 64 MiB */
     const char *user;            /* the login of writers, readers and scripts; NULL: no login */
     struct bucket *bucket;       /* the object store, which the teardown frees; may be NULL */
-    /* Before each startup of a broker, to change its settings or its files; may be NULL. */
+    /* Called before each startup of a broker, to change its settings or its files; may be NULL. */
     void (*starting)(struct cluster_stage *s, int broker);
 
     bool at_rest; /* reassignments have stopped */
@@ -46,8 +46,9 @@ struct cluster_stage {
     struct cluster_broker {
         struct sim_node *machine;
         struct config *config;
-        struct node *node; /* NULL: down */
-        int cores;  /* at the next startup, with memory for each added; 0: 1 to 3, at random */
+        struct node *node; /* NULL while the node is down */
+        /* Cores at the next startup, with extra memory for each; 0 picks 1 to 3 at random. */
+        int cores;
         int disks;  /* disks used so far */
         int starts; /* startups so far */
     } brokers[CLUSTER_BROKERS_MAX];
@@ -80,14 +81,14 @@ void cluster_stage_stop_end(struct cluster_stage *s, int broker);
 /* Starts a nemesis that injects all kinds of faults into all brokers. The caller frees it. */
 struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
                                       uint64_t last_us_max);
-/* The same with only these kinds: bits 1 << enum nemesis_kind. */
+/* Like cluster_stage_nemesis(), but injects only the faults in `kinds`, a mask of 1 << enum nemesis_kind. */
 struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds,
                                          uint64_t gap_us_max, uint64_t last_us_max);
 /* Requests a reassignment of every partition to random brokers, if there is a controller. */
 void cluster_stage_move(struct cluster_stage *s);
 /* Reassigns only partition 0, to these brokers; NULL cancels its reassignment. There must be a controller. */
 void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
-/* The same, but returns false if no controller is available. */
+/* Like cluster_stage_move_first(), but returns false if no controller is available. */
 bool cluster_stage_try_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
 /* Restarts the broker with an empty disk. */
 void cluster_stage_empty(struct cluster_stage *s, int broker);

@@ -28,20 +28,20 @@ static const char *const topics[CLUSTER_BROKERS_MAX] = {
 struct load {
     struct cluster_stage stage;
     struct script_client *client;
-    int32_t partitions; /* of each topic */
+    int32_t partitions; /* partitions per topic */
     struct bytes batch;
-    uint64_t bytes; /* acknowledged */
+    uint64_t bytes; /* bytes acknowledged */
     uint64_t requests;
-    uint32_t leaders; /* a bit for each broker whose records the slow one copies */
+    uint32_t leaders; /* a bit for each broker from which the slow broker replicates */
     uint64_t elections_before;
 };
 
-/* Message handlers have no context argument. */
+/* Global, because message handlers have no context argument. */
 static struct {
     struct peer_handler handlers[PEER_KIND_MAX];
     void (*take)(struct core *on, const struct peer_message *m);
-    uint64_t bytes;      /* of the entries that the slow broker has received */
-    size_t memory_bytes; /* the most that it has used for replication */
+    uint64_t bytes;      /* size of the entries that the slow broker has received */
+    size_t memory_bytes; /* the slow broker's peak memory for replication */
 } received;
 
 static void count_and_take(struct core *on, const struct peer_message *m)
@@ -218,7 +218,8 @@ SCENARIO(a_follower_with_a_slow_disk_receives_each_byte_once, SIM_FEW_SEEDS)
     uint64_t mean_us = (sim_now(run->sim) - begun_us) / l.requests;
 
     SCENARIO_CHECK(mean_us < SLOW_SYNC_US / 2, "a request takes %" PRIu64 " us", mean_us);
-    produce(&l, SLOW, 0, 1); /* its own producers get room between the copies */
+    /* The slow broker's own producers must not be starved by replication. */
+    produce(&l, SLOW, 0, 1);
     load_end(&l);
 }
 

@@ -14,7 +14,7 @@ enum {
     IDLE_SECONDS = 70,
 };
 
-/* Handlers have no context argument. */
+/* Global, because handlers have no context argument. */
 static int losses, log_lines;
 
 static void changed(struct core *on, int32_t node, bool alive)

@@ -363,7 +363,8 @@ SCENARIO(aborted_transactions_that_do_not_fit_keep_only_their_log_offline, SIM_F
     for (int i = 0; i < ABORTS; i++) {
         append(s, 0, i, BATCH_TRANSACTIONAL);
         abort_transaction(s, 0, 0);
-        if (i == ABORTS / 6) { /* fits only if startup frees the ended transactions */
+        /* The state fits in memory only if startup frees the ended transactions. */
+        if (i == ABORTS / 6) {
             storage_settle(s->host);
             restart(s);
             SCENARIO_CHECK(plog_is_known(log_of(s)), "the log is offline too early");

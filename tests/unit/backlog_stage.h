@@ -7,12 +7,12 @@
 #include "tests/sim/sim_storage.h"
 
 enum { KIB = 1 << 10, MIB = 1 << 20, PIECE_BYTES = 256 * KIB, TURNS_MAX = 10000 };
-enum { FIRST = 1, SECOND = 2 }; /* logs */
+enum { FIRST = 1, SECOND = 2 }; /* indexes of the two logs */
 
 struct backlog {
     struct sim *sim;
     struct storage_host *host;
-    char path[ENV_PATH_BYTES]; /* of the first log's only segment */
+    char path[ENV_PATH_BYTES]; /* path of the first log's only segment */
 };
 
 static inline void cache_miss_set(struct backlog *b, uint32_t ppm)

@@ -11,7 +11,7 @@ enum { READERS = 16, JOB_BYTES = 1 << 20, WRITES = 600, WRITE_GAP_US = 50 * 1000
 struct disk_model {
     uint64_t read_us, write_us; /* latency, after the time in the queue */
     uint64_t bytes_per_us;
-    uint32_t stall_percent; /* of the writes, which take ten times as long */
+    uint32_t stall_percent; /* percentage of writes that take ten times as long */
 };
 
 struct reader {

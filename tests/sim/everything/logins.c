@@ -12,7 +12,7 @@
 #define CREDENTIALS      " required username=\"node%d\" password=\"" KAFKA_LINK_PASSWORD "\""
 #define SCRAM_USER(name) "SCRAM-SHA-256=[name=" name ",password=" KAFKA_LINK_PASSWORD "]"
 
-enum { NODE_USERS = 4 }; /* further nodes share them */
+enum { NODE_USERS = 4 }; /* further nodes share these users */
 
 struct logins {
     bool uses_scram, uses_acls;
