@@ -182,6 +182,7 @@ void store_flush_failed(struct store *s, enum err e, const char *what)
     }
     if (e == ERR_NOSPACE) {
         reserve_lend(s);
+        journal_declare_full(&s->journal);
     }
     if (s->flush_err != ERR_IO) {
         s->flush_err = store_refusal_of(e);

@@ -192,7 +192,7 @@ bool store_take_news(struct store *s)
         part_written(s);
     }
     if (news.was_full) {
-        (void)snprintf(s->cause, sizeof(s->cause), "no space for a new journal file");
+        (void)snprintf(s->cause, sizeof(s->cause), "no space for a new journal file or a segment");
         reserve_lend(s);
         store_state_changed(s, "journal");
     }

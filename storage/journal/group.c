@@ -7,6 +7,8 @@
  * FAILURE  A failed group fails every member that has a part or credit, because the room that they were promised is gone.
  * OWING    A failed group may have reached the disk, or only the page cache, and startup secures only a journal's last group
  *          (last_group.c). So the next group must repeat or truncate all of it: it waits for a part of each of its members.
+ * FULL     All members learn of a full disk together, and release their reserves. If some went on accepting records, they would spend
+ *          the reserves of the others on journal files, which those others pin until they have room to flush.
  */
 #include "storage/journal/shared_journal.h"
 
@@ -75,6 +77,24 @@ static bool count_io_error(struct shared_journal *j)
 static bool is_io_error(enum err e)
 {
     return e != OK && e != ERR_NOSPACE && e != ERR_LIMIT && e != ERR_NOMEM;
+}
+
+/* A member whose news has ERR_NOSPACE releases its reserve anyway. */
+static void tell_full(struct shared_journal *j, uint64_t members)
+{
+    for (uint64_t rest = members; rest != 0; rest &= rest - 1) {
+        struct journal_news *news = &shared_journal_first(j, rest)->news;
+
+        news->was_full |= news->err != ERR_NOSPACE;
+    }
+    wake(j, members);
+}
+
+void journal_declare_full(struct journal_member *m)
+{
+    (void)journal_lock(m);
+    tell_full(m->shared, m->shared->present & ~m->bit);
+    journal_unlock(m);
 }
 
 static void fail_group(struct shared_journal *j, enum err e, const char *cause)
@@ -329,14 +349,13 @@ static enum err end_group(struct shared_journal *j, const char *cause)
     } else {
         journal_end(&j->files);
         for (uint64_t rest = j->in_group; rest != 0; rest &= rest - 1) {
-            struct journal_news *news = &shared_journal_first(j, rest)->news;
-
-            news->is_durable = true;
-            news->was_full = w->was_full;
+            shared_journal_first(j, rest)->news.is_durable = true;
         }
         j->owing = 0;
     }
-    shared_journal_first(j, j->writer)->news.was_full |= w->was_full && e == OK;
+    if (w->was_full || e == ERR_NOSPACE) {
+        tell_full(j, j->present);
+    }
     wake(j, j->in_group | j->queued | j->writer);
     if (j->member_count > 1) {
         gather_await(&j->gather, j->in_group | j->queued, now_us(j));

@@ -41,7 +41,7 @@ struct journal_news {
     /* The part in flight is written; set only if the member requested this notification. */
     bool is_written;
     bool is_durable; /* the part in flight is synced */
-    bool was_full;   /* the part's file was created on a full disk */
+    bool was_full;   /* the journal or another member found the disk full */
     enum err err; /* if set, the journal and the remaining parts have failed; call journal_drop() */
     uint32_t error_count; /* errors that count towards JOURNAL_ERRORS_MAX */
     bool is_first_error;  /* the journal had been working for a while: retry at once */
@@ -131,6 +131,8 @@ void journal_drop(struct journal_member *m, bool keep);
  * journal_retry_impossible() reports that the member found no room, and fails the waiting members. */
 void journal_retry_needless(struct journal_member *m);
 void journal_retry_impossible(struct journal_member *m, const char *cause);
+/* The member has no room to flush. The others get journal_news.was_full. */
+void journal_declare_full(struct journal_member *m);
 
 /* -- files (shared_journal.c) -- */
 

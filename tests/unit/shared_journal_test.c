@@ -116,6 +116,51 @@ TEST(after_a_failed_sync_nothing_is_written_before_all_its_cores_have_truncated)
     work_end(h, sim);
 }
 
+TEST(a_core_that_spends_its_reserve_on_the_failed_group_of_another_makes_it_again)
+{
+    struct sim *sim;
+    struct storage_host *h = start(&sim, 0);
+    struct store *writer = h->logs[2].log->store;
+
+    sim_disk_fault_add(sim_node_disk(h->node), &(struct sim_disk_fault){.op = SIM_DISK_ALLOCATE,
+                                                                        .path_part = ".journal",
+                                                                        .nth = 1,
+                                                                        .for_ever = true,
+                                                                        .err = ERR_NOSPACE});
+    store_announce_appends(h->stores[1], core_of(h, 1) | core_of(h, 2));
+    CHECK_OK(append(h, 1));
+    for (int i = 0; i < 2; i++) {
+        h->touched |= core_of(h, 2);
+        (void)storage_turn(h);
+    }
+    CHECK(journal_of(h)->files.busy && journal_of(h)->writer == writer->journal.bit);
+    storage_settle(h);
+    sim_disk_faults_clear(sim_node_disk(h->node));
+    for (int i = 0; i < 3; i++) {
+        sim_run_for(sim, SECOND_US);
+        storage_settle(h);
+    }
+    CHECK_OK(env_unlink(h->env, writer->reserve.path)); /* it exists */
+    work_end(h, sim);
+}
+
+TEST(a_core_that_cannot_flush_to_a_full_disk_stops_the_records_of_its_whole_journal)
+{
+    struct sim *sim;
+    struct storage_host *h = start(&sim, 0);
+
+    store_flush_failed(h->logs[1].log->store, ERR_NOSPACE, "a test");
+    (void)storage_turn(h);
+    CHECK(h->logs[2].log->store->reserve.lent && !h->stores[1]->reserve.lent);
+    CHECK(append(h, 2) != OK);
+    for (int i = 0; i < 3; i++) {
+        storage_settle(h);
+        sim_run_for(sim, SECOND_US);
+    }
+    CHECK_OK(append(h, 2));
+    work_end(h, sim);
+}
+
 TEST(a_shutdown_completes_the_group_of_another_core_and_removes_the_journal)
 {
     struct sim *sim;
