@@ -3,11 +3,13 @@
  *
  * MEMORY   No client is connected yet, so the threads may use the part of the budget that is kept
  *          for buffers.
+ * FILES    Each thread syncs up to EACH_WIDTH_MAX directories at once, with descriptors that clients get later.
  */
 #include "broker/partition/partition_recover.h"
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/parallel.h"
 #include "broker/core/node.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/partition_internal.h"
@@ -54,6 +56,7 @@ enum err partitions_recover(struct core *c)
     size_t threads = (n->memory.total_bytes - n->memory.state_bytes) /
                      (OPEN_AHEAD_THREAD_BYTES + 2 * (size_t)all.batch_bytes_max);
 
+    threads = MIN(threads, n->descriptors.connections / EACH_WIDTH_MAX);
     store_recover_open_ahead(n->recovery, all.logs.at, (size_t)all.logs.len, threads);
     mem_free(all.logs.at);
     return OK;

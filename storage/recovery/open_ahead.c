@@ -29,6 +29,7 @@ static bool worker_begin(const struct open_ahead *a, struct store_recovery *w)
     w->known = (struct map){0};
     w->open_file = -1;
     w->spare_files = r->spare_files / a->worker_count;
+    w->spare_files -= MIN(w->spare_files, (size_t)EACH_WIDTH_MAX); /* for syncing directories */
     w->filling = portion_new(r->env);
     w->syncing = portion_new(r->env);
     w->files = mem_zalloc(r->file_count + 1, sizeof(*w->files));

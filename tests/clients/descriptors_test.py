@@ -38,12 +38,26 @@ def others_come_in_when_clients_leave(node, crowd):
         assert len(client.topics()) == TOPICS
 
 
+def many_cores_recover_with_few_descriptors():
+    partitions, small = 500, batch(records=record(value=b"x"))
+    with Node("weir.cores=16") as node:
+        with Client(node.at) as client:
+            client.create("wide", partitions)
+            for partition in range(partitions):
+                client.produce("wide", partition, small)
+        node.kill9()
+        node.before = ["prlimit", "--nofile=128:128"]
+        node.start()
+        assert "Too many open files" not in node.log_of_this_start()
+
+
 def main():
     tests = Tests()
     with Node("weir.cores=2", "weir.journal.bytes=16777216", descriptors=FILES) as node, contextlib.ExitStack() as crowd:
         tests.test(connected_producers_go_on, node, crowd)
         tests.test(the_log_names_the_setting_once, node)
         tests.test(others_come_in_when_clients_leave, node, crowd)
+    tests.test(many_cores_recover_with_few_descriptors)
     tests.end()
 
 
