@@ -18,6 +18,7 @@
 #include "broker/cluster/rejoin.h"
 #include "broker/config/config.h"
 #include "broker/config/config_value.h"
+#include "broker/config/journal_size.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/module.h"
 #include "broker/http/http_listeners.h"
@@ -66,6 +67,15 @@ static enum err cores_new(struct node *n)
     return OK;
 }
 
+static uint64_t journal_bytes(const struct node *n, uint64_t disk_bytes)
+{
+    const uint64_t bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_JOURNAL_BYTES);
+
+    return config_is_set(n->config, CONFIG_WEIR_JOURNAL_BYTES)
+               ? bytes
+               : journal_size_of(bytes, n->core_count, n->options.memory_bytes, disk_bytes);
+}
+
 enum err node_new(const struct node_options *options, struct node **out)
 {
     struct node *n = mem_zalloc(1, sizeof(*n));
@@ -98,8 +108,8 @@ enum err node_new(const struct node_options *options, struct node **out)
         node_free(n);
         return e;
     }
-    n->descriptors = descriptors_share(options->files_max, n->core_count,
-                                       (uint64_t)config_i64(n->config, CONFIG_WEIR_JOURNAL_BYTES));
+    n->descriptors =
+        descriptors_share(options->files_max, n->core_count, journal_bytes(n, UINT64_MAX));
     *out = n;
     return OK;
 }
@@ -126,6 +136,9 @@ static void store_state(void *context, enum err e)
 
 static enum err store_start(struct node *n, struct core *c)
 {
+    struct env_disk_space space;
+    const uint64_t disk_bytes =
+        env_space(n->env, n->data_dir, &space) == OK ? space.total_bytes : 0;
     struct store_config config = {
         .env = n->env,
         .home = c->poller,
@@ -134,7 +147,7 @@ static enum err store_start(struct node *n, struct core *c)
         .memory_bytes_max = memory_shares_beside(n, 0).log_bytes,
         .memory = c->memory,
         .files_max = n->descriptors.segments,
-        .journal_bytes_max = (uint64_t)config_i64(n->config, CONFIG_WEIR_JOURNAL_BYTES),
+        .journal_bytes_max = journal_bytes(n, disk_bytes),
         .bypass_bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_STREAM_BYTES),
         .clock = n->clock.at_start,
         .upgrade = n->clock.upgrade,
