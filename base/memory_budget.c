@@ -9,7 +9,9 @@
 #include <string.h>
 
 enum {
-    LEFT_FREE_PART = 8, /* a kind leaves 1/8 of the available memory to the others */
+    LEFT_FREE_PART = 8,          /* a kind leaves 1/8 of the available memory to the others */
+    UNGUARANTEED_PERMILLE = 419, /* what the minimums of the buffer kinds leave, less rounding */
+    PRODUCERS_PART = 16, /* of state_bytes: what producers may use however large other state is */
     /* Each core may hold two unused chunks per kind. That wastes up to 0.2 % of the pool for a kind of state, and
      * 0.8 % for a kind of buffer. */
     STATE_CHUNKS_PER_CORE = 1024,
@@ -88,7 +90,8 @@ void memory_budget_init(struct memory_budget *b, size_t total_bytes, size_t stat
 {
     ASSERT(state_bytes <= total_bytes && cores >= 1);
     atomic_init(&b->peak_bytes, 0);
-    b->total_bytes = total_bytes;
+    atomic_init(&b->pinned_bytes, 0);
+    b->ceiling_bytes = b->total_bytes = total_bytes;
     b->state_bytes = state_bytes;
     b->state_chunk_bytes =
         MIN(state_bytes / (size_t)cores / STATE_CHUNKS_PER_CORE, (size_t)CHUNK_BYTES_MAX);
@@ -117,6 +120,44 @@ size_t memory_budget_state_used(const struct memory_budget *b)
     return bytes;
 }
 
+size_t memory_budget_safe_bytes(const struct memory_budget *b)
+{
+    return b->state_bytes + (b->total_bytes - b->state_bytes) / 1000 * UNGUARANTEED_PERMILLE;
+}
+
+/* Returns the bytes by which the kind lowers the limits of others. Pinned producer state first fills the room above state_bytes. */
+static size_t counted(const struct memory_budget *b, enum memory_kind kind)
+{
+    return kind == MEMORY_PRODUCERS
+               ? less(atomic_load(&b->pinned_bytes), memory_budget_safe_bytes(b) - b->state_bytes)
+               : memory_budget_used(b, kind);
+}
+
+size_t memory_budget_state_counted(const struct memory_budget *b)
+{
+    size_t bytes = 0;
+
+    for (enum memory_kind k = 0; is_state(k); k++) {
+        bytes += counted(b, k);
+    }
+    return bytes;
+}
+
+static size_t all_used(const struct memory_budget *b)
+{
+    size_t bytes = 0;
+
+    for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+        bytes += memory_budget_used(b, k);
+    }
+    return bytes;
+}
+
+size_t memory_budget_headroom(const struct memory_budget *b)
+{
+    return less(b->ceiling_bytes, all_used(b));
+}
+
 /* With `counts_use` false, the other kinds are taken to be empty. */
 static size_t limit_of(const struct memory_budget *b, enum memory_kind kind, bool counts_use)
 {
@@ -129,9 +170,14 @@ static size_t limit_of(const struct memory_budget *b, enum memory_kind kind, boo
         pool = less(b->total_bytes, counts_use ? memory_budget_state_used(b) : 0);
     }
     for (enum memory_kind k = first; k < end; k++) {
-        size_t used = counts_use ? memory_budget_used(b, k) : 0;
+        size_t used = counts_use ? counted(b, k) : 0;
 
         others += k == kind ? 0 : MAX(used, b->minimum_bytes[k]);
+    }
+    if (kind == MEMORY_PRODUCERS) {
+        size_t least = MAX(pool / PRODUCERS_PART, b->minimum_bytes[kind]);
+
+        return MAX(less(memory_budget_safe_bytes(b), others), least);
     }
     /* Waiting fetches need a second to give memory back, so they leave half to the buffers that cannot wait. */
     size_t available = less(pool, others) / (kind == MEMORY_WAITING_FETCHES ? 2 : 1);
@@ -162,11 +208,8 @@ void memory_account_open(struct memory_account *a, struct memory_budget *b, enum
 /* Updates the peak usage. If two threads do so at once, the lower value may be kept. */
 static void note_peak(struct memory_budget *b)
 {
-    size_t bytes = 0;
+    size_t bytes = all_used(b);
 
-    for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
-        bytes += memory_budget_used(b, k);
-    }
     if (bytes > atomic_load(&b->peak_bytes)) {
         atomic_store(&b->peak_bytes, bytes);
     }
@@ -182,8 +225,21 @@ static void borrowed_set(struct memory_account *a, size_t bytes)
     a->borrowed_bytes = bytes;
 }
 
+void memory_pinned_set(struct memory_account *a, size_t bytes)
+{
+    const size_t reported = a->reported_pinned_bytes;
+
+    a->pinned_bytes = bytes;
+    if (a->budget != NULL && (bytes > reported + a->chunk_bytes ||
+                              bytes + a->chunk_bytes < reported || (bytes == 0 && reported > 0))) {
+        (void)atomic_fetch_add(&a->budget->pinned_bytes, bytes - reported);
+        a->reported_pinned_bytes = bytes;
+    }
+}
+
 void memory_account_close(struct memory_account *a)
 {
+    memory_pinned_set(a, 0);
     a->bytes = 0;
     borrowed_set(a, 0);
 }

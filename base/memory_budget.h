@@ -5,6 +5,8 @@
  *          waits for buffers: when state grows, the limits of the buffers fall.
  * LIMITS   A kind may always use its guaranteed minimum. Beyond that it may use 7/8 of what the other kinds leave. So the largest kind
  *          is full first, and smaller kinds can still grow. Their growth lowers the limit of the largest, which evicts if it can.
+ * SPILLING Producers may use all that other state leaves of memory_budget_safe_bytes(), because they move to disk when it grows. Only
+ *          their *pinned* bytes, which cannot move, lower the limits of other state.
  * ACCOUNTS A thread counts its bytes of one kind in an account; a core has c->memory[kind]. An account belongs to one thread at a time.
  *          A job on a helper thread is charged by its core beforehand, or opens an account of its own. A zeroed account has no limit.
  * COST     An account borrows up to two chunks more than it uses. Within that, charges and releases touch only the account. Nothing
@@ -55,10 +57,13 @@ const struct memory_kind_info *memory_kind_info(enum memory_kind kind);
 
 struct memory_budget {
     size_t total_bytes, state_bytes;
+    /* What all kinds together may use so that stored state can load. At least total_bytes. */
+    size_t ceiling_bytes;
     size_t state_chunk_bytes, buffer_chunk_bytes;
     size_t minimum_bytes[MEMORY_KIND_COUNT];
     _Atomic size_t lent_bytes[MEMORY_KIND_COUNT];
-    _Atomic size_t peak_bytes; /* the most that all kinds together have borrowed */
+    _Atomic size_t pinned_bytes; /* of MEMORY_PRODUCERS */
+    _Atomic size_t peak_bytes;   /* the most that all kinds together have borrowed */
 };
 
 /* state_bytes <= total_bytes. The number of cores only sets the size of the chunks. */
@@ -67,6 +72,12 @@ void memory_budget_init(struct memory_budget *b, size_t total_bytes, size_t stat
 size_t memory_budget_used(const struct memory_budget *b, enum memory_kind kind);
 /* Returns the bytes that all kinds of state together have borrowed. */
 size_t memory_budget_state_used(const struct memory_budget *b);
+/* Returns the part of memory_budget_state_used() that counts towards state_bytes. */
+size_t memory_budget_state_counted(const struct memory_budget *b);
+/* Returns the most state that leaves enough for the buffers of a busy node. */
+size_t memory_budget_safe_bytes(const struct memory_budget *b);
+/* Returns what state and buffers leave of ceiling_bytes. */
+size_t memory_budget_headroom(const struct memory_budget *b);
 /* Returns how many bytes the kind may use on the whole node, given what the other kinds use now. */
 size_t memory_budget_limit(const struct memory_budget *b, enum memory_kind kind);
 /* The limit of the kind while no other kind uses more than its minimum. It never changes. */
@@ -97,6 +108,7 @@ struct memory_account {
     size_t bytes;
     size_t borrowed_bytes;
     size_t chunk_bytes;
+    size_t pinned_bytes, reported_pinned_bytes;
     struct memory_budget *budget; /* NULL: no limit */
     enum memory_kind kind;
     /* The owner adds to these: operations refused, and entries evicted or spilled, for lack of memory. The broker turns the counts
@@ -115,6 +127,8 @@ MUST_CHECK bool memory_try_charge(struct memory_account *a, size_t bytes);
 /* Charges `bytes` even beyond the limit. Use it for allocations that replication or startup cannot refuse. */
 void memory_charge(struct memory_account *a, size_t bytes);
 void memory_release(struct memory_account *a, size_t bytes);
+/* Sets how many bytes of a MEMORY_PRODUCERS account are pinned. The budget sees changes of more than a chunk. */
+void memory_pinned_set(struct memory_account *a, size_t bytes);
 /* Borrows or returns chunks after a->bytes was changed directly. A core does this for its accounts at the end of each turn. */
 void memory_settle(struct memory_account *a);
 

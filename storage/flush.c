@@ -101,7 +101,8 @@ static void checkpoint_if_due(struct plog *l)
         return;
     }
     if ((l->must_checkpoint && !l->taken_covers) ||
-        (l->checkpoint.len == 0 && l->end.at - l->checkpoint_at >= checkpoint_every(l->store))) {
+        (l->checkpoint.len == 0 && l->end.at - l->checkpoint_at >= checkpoint_every(l->store) &&
+         spill_allows_checkpoint(l))) {
         (void)checkpoint_take(l); /* tried again with the next flush */
     }
 }
@@ -225,6 +226,8 @@ static void carry_checkpoint(struct plog *l, struct flush_job *f)
         f->covers_control = l->taken_covers;
         buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);
     }
+    l->spill.flushing_bytes = f->checkpoint.len;
+    spill_count_copies(l);
 }
 
 static void carry_cut(struct plog *l, struct flush_job *f)
@@ -377,6 +380,8 @@ static void flush_done(struct store *s, struct flush_job *f)
     enum err e = f->outcome.err;
 
     l->flush_busy = false;
+    l->spill.flushing_bytes = 0;
+    spill_count_copies(l);
     l->dir_made = l->dir_made || f->make_dirs; /* perhaps: it is removed with the log */
     take_file(s, f, e);
     s->held.free_bytes = f->free_bytes != 0 ? f->free_bytes : s->held.free_bytes;

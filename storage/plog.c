@@ -605,8 +605,9 @@ static enum err seal_and_begin(struct plog *l, int64_t time_ms, struct segment *
                                       .append_ms = time_ms};
 
     if (last != NULL && !last->sealed) {
-        if (l->checkpoint.len == 0) {
+        if (l->checkpoint.len == 0 && spill_allows_checkpoint(l)) {
             (void)checkpoint_take(l); /* without one the next start scans a little more */
+            spill_count_copies(l);
         }
         last->sealed = true;
     }

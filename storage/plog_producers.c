@@ -1,9 +1,10 @@
 /* storage/plog_producers.c: decides when producers are spilled, and runs the jobs on their files.
  *
- * POLICY   Above SPILL_PERCENT of the limit, the core's log with the most producers spills the half that was idle longest. So does a log
- *          with more than PRODUCERS_PER_LOG_MAX, which bounds the size of its checkpoint.
+ * POLICY   Above SPILL_PERCENT of the limit, the core's log with the most producers spills the half that was idle longest. A log with more than
+ *          LARGE_LOG_PRODUCERS spills all but PRODUCERS_PER_LOG_MAX, which bounds the size of its checkpoint.
+ * ROLLBACK Release 0.2.0 reads no spill files, and keeps the newest PRODUCERS_PER_LOG_MAX. So only a lack of memory spills those.
  * JOBS     A log runs one job at a time. Jobs start only in spill_run(), and the logs take turns.
- * CHARGE   State is charged twice, because a checkpoint holds a copy of it until the checkpoint is written.
+ * COPIES   A checkpoint holds a copy of the state until it is written. Optional checkpoints wait while there is no memory for that.
  */
 #include "storage/plog_producers.h"
 
@@ -17,17 +18,21 @@
 #include "storage/storage_internal.h"
 
 enum {
-    COPIES = 2,
-    SPILL_PERCENT = 70,
-    REFUSE_PERCENT = 90,
+    COPIES = 2, /* of a log's state, while its checkpoint is being built */
+    SMALL_COPY_BYTES = 4096,
+    SPILL_PERCENT = 90,
+    PINNED_PERCENT = 88, /* of the limit, for state that cannot be spilled */
+    LARGE_LOG_PRODUCERS = PRODUCERS_PER_LOG_MAX * 5 / 4,
     SPILL_CHUNKS_MIN = 4, /* a core with fewer chunks of the budget leaves spilling to the others */
     /* A log with at most this many producers is not throttled when spills fall behind. */
     FEW_PRODUCERS = 4,
     PINNED_BYTES_FREE = 2048, /* a log may always have this much state that cannot be spilled */
-    PINNED_PART = 4,          /* such state may take at most 1/PINNED_PART of the node's limit */
+    PINNED_PART = 2,          /* one log may pin 1/2 of the node's limit */
+    OTHER_STATE_PART = 8,     /* of state_bytes: what stored transactions leave to other state */
     MARKS_MAX = PRODUCERS_PER_LOG_MAX * 3 / 2,
     OPEN_STEP_PRODUCERS = 2048,
     SCRATCH_PRODUCERS_MAX = 256,
+    SCRATCH_PART = 4,
     RUNNING_MAX = 2, /* most read jobs per core, and most write jobs per core */
     CHECK_US = US_PER_S,
     EXPORT_KEPT_US = 10 * US_PER_S,
@@ -84,19 +89,64 @@ static bool is_above(const struct store *s, int percent)
     return holds_much(account_of(s)) && memory_excess(account_of(s), percent) > 0;
 }
 
+static void pinned_set(struct plog *l, size_t bytes)
+{
+    struct memory_account *a = account_of(l->store);
+
+    if (a != NULL) {
+        memory_pinned_set(a, a->pinned_bytes - l->spill.pinned_bytes + bytes);
+        l->spill.pinned_bytes = bytes;
+    }
+}
+
+static void copies_set(struct plog *l, size_t bytes)
+{
+    if (bytes != l->spill.copy_bytes && account_of(l->store) != NULL) {
+        struct memory_account *a = &l->store->config.memory[MEMORY_JOURNAL];
+
+        a->bytes += bytes - l->spill.copy_bytes;
+        l->spill.copy_bytes = bytes;
+        memory_settle(a);
+    }
+}
+
+void spill_count_copies(struct plog *l)
+{
+    copies_set(l, l->gone ? 0 : l->checkpoint.len + l->spill.flushing_bytes);
+}
+
+bool spill_allows_checkpoint(const struct plog *l)
+{
+    const struct memory_budget *b =
+        account_of(l->store) == NULL ? NULL : l->store->config.memory[MEMORY_JOURNAL].budget;
+    const size_t bytes = l->spill.charged_bytes;
+
+    if (b == NULL || bytes <= SMALL_COPY_BYTES) {
+        return true;
+    }
+    /* A few small copies at a time always fit, and a single large one may take all that is free. */
+    const size_t writing = memory_budget_used(b, MEMORY_JOURNAL);
+    const size_t margin = writing < bytes ? 0 : b->ceiling_bytes - memory_budget_safe_bytes(b);
+
+    return writing + bytes <= COPIES * b->minimum_bytes[MEMORY_JOURNAL] ||
+           COPIES * bytes + margin <= memory_budget_headroom(b);
+}
+
 void spill_count(struct plog *l)
 {
-    const size_t bytes = COPIES * producers_bytes(l->producers), before = l->spill.charged_bytes;
+    const size_t bytes = producers_bytes(l->producers), before = l->spill.charged_bytes;
+    const size_t pinned = producers_pinned_bytes(l->producers);
     struct store *s = l->store;
 
-    if (bytes == before || l->gone || is_scratch(s)) {
+    if ((bytes == before && pinned == l->spill.pinned_bytes) || l->gone || is_scratch(s)) {
         return;
     }
     struct memory_account *a = account_of(s);
 
-    l->spill.charged_bytes = bytes;
+    l->spill.charged_bytes = a == NULL ? 0 : bytes;
+    pinned_set(l, pinned);
     l->spill.files_on_disk = MAX(l->spill.files_on_disk, producers_file_count(l->producers));
-    if (producers_count(l->producers) > PRODUCERS_PER_LOG_MAX && !s->spill.has_large_log) {
+    if (producers_count(l->producers) > LARGE_LOG_PRODUCERS && !s->spill.has_large_log) {
         s->spill.has_large_log = true;
         s->spill.check_us = 0;
     }
@@ -128,7 +178,8 @@ static bool may_pin_more(const struct plog *l, const struct memory_account *a)
     const size_t pinned = producers_pinned_bytes(l->producers);
 
     return pinned <= PINNED_BYTES_FREE ||
-           (memory_excess(a, REFUSE_PERCENT) == 0 &&
+           (a->budget->pinned_bytes <=
+                memory_budget_limit(a->budget, a->kind) / 100 * PINNED_PERCENT &&
             pinned <= memory_budget_limit_max(a->budget, a->kind) / PINNED_PART);
 }
 
@@ -174,6 +225,15 @@ static bool may_warn(struct store *s)
 static bool may_sweep(const struct plog *l)
 {
     return !l->cut.pending && !l->must_checkpoint;
+}
+
+/* Returns the percentage of the log's producers that exceeds PRODUCERS_PER_LOG_MAX, rounded down. */
+static int surplus_percent(const struct plog *l)
+{
+    const size_t count = producers_count(l->producers);
+
+    return count <= PRODUCERS_PER_LOG_MAX ? 0
+                                          : (int)((count - PRODUCERS_PER_LOG_MAX) * 100 / count);
 }
 
 static enum err write_begin(struct plog *l, int percent, struct spill_job *j)
@@ -357,7 +417,8 @@ static void task_start(struct spill_work *w, bool writes)
     t->task = (struct plog_task){task_work, task_done};
     t->log = l;
     t->version = version_of(l);
-    enum err e = writes ? write_begin(l, 50, &t->job) : read_begin(w, &t->job);
+    const int percent = is_above(l->store, SPILL_PERCENT) ? 50 : surplus_percent(l);
+    enum err e = writes ? write_begin(l, percent, &t->job) : read_begin(w, &t->job);
 
     e = e == OK ? (writes ? plog_task_start_writing : plog_task_start)(l, &t->task) : e;
     if (e == OK) {
@@ -412,6 +473,8 @@ void spill_detach(struct plog *l)
         memory_release(account_of(l->store), l->spill.charged_bytes);
     }
     l->spill.charged_bytes = 0;
+    pinned_set(l, 0);
+    copies_set(l, 0);
 }
 
 /* Drops old errors and exports, and frees `w` if nothing is left. */
@@ -435,7 +498,7 @@ static void work_tidy(struct spill_work *w, uint64_t now_us)
 /* Selects the log with the most producers for a spill, if a spill is needed. */
 static void select_log(struct store *s)
 {
-    size_t most = is_above(s, SPILL_PERCENT) ? 1 : PRODUCERS_PER_LOG_MAX;
+    size_t most = is_above(s, SPILL_PERCENT) ? 1 : LARGE_LOG_PRODUCERS;
     struct plog *selected = NULL;
     struct spill_work *w;
     int writers = 0;
@@ -450,7 +513,7 @@ static void select_log(struct store *s)
         const size_t count = l->gone ? 0 : producers_count(l->producers);
 
         spill_count(l); /* ended transactions are freed without a recount */
-        s->spill.has_large_log = s->spill.has_large_log || count > PRODUCERS_PER_LOG_MAX;
+        s->spill.has_large_log = s->spill.has_large_log || count > LARGE_LOG_PRODUCERS;
         if (l->spill.work != NULL && l->spill.work->wants_write) {
             writers++;
         } else if (count > most && s->now_us >= l->spill.write_after_us) {
@@ -506,6 +569,26 @@ uint64_t spill_deadline_us(const struct store *s)
 
 /* ---- startup ---- */
 
+/* The logs of a scratch store are not charged yet, so they take only a part of the free memory. */
+static bool lacks_memory_at_open(const struct plog *l)
+{
+    const struct store *s = l->store;
+    const struct memory_budget *b =
+        s->config.memory == NULL ? NULL : s->config.memory[MEMORY_PRODUCERS].budget;
+
+    if (!is_scratch(s) || b == NULL) {
+        return is_above(s, SPILL_PERCENT);
+    }
+    size_t bytes = producers_bytes(l->producers);
+
+    list_for_each (&s->logs, link) {
+        bytes += producers_bytes(CONTAINER_OF(link, const struct plog, link)->producers);
+    }
+    return producers_count(l->producers) > SCRATCH_PRODUCERS_MAX &&
+           memory_budget_used(b, MEMORY_PRODUCERS) + SCRATCH_PART * bytes >
+               memory_budget_limit(b, MEMORY_PRODUCERS);
+}
+
 static enum err spill_blocking(struct plog *l, bool is_last)
 {
     const size_t count = producers_count(l->producers);
@@ -516,13 +599,14 @@ static enum err spill_blocking(struct plog *l, bool is_last)
     if (count < (is_last ? FEW_PRODUCERS : l->spill.count_at_open + OPEN_STEP_PRODUCERS)) {
         return OK;
     }
-    if (is_above(s, SPILL_PERCENT) || count > 2 * (size_t)PRODUCERS_PER_LOG_MAX ||
-        (is_scratch(s) && count > SCRATCH_PRODUCERS_MAX)) {
+    const bool is_short = lacks_memory_at_open(l);
+
+    if (is_short || count > 2 * (size_t)PRODUCERS_PER_LOG_MAX) {
         plog_dir(l, dir);
         while (e == OK) {
             struct spill_job j = {0};
 
-            e = write_begin(l, 100, &j);
+            e = write_begin(l, is_short ? 100 : surplus_percent(l), &j);
             e = e == OK ? spill_job_run(&j, s->env, dir) : e;
             write_end(l, &j, e);
             spill_job_deinit(&j);
@@ -533,8 +617,7 @@ static enum err spill_blocking(struct plog *l, bool is_last)
                                                                                               : OK;
 }
 
-/* True if the producer state alone, without copies, exceeds the memory for all state, and this log has a notable
- * amount of state that cannot be spilled. */
+/* True if the state that cannot be spilled exceeds the node's memory, and this log has a notable amount of it. */
 static bool cannot_fit(const struct plog *l)
 {
     const struct memory_account *a = account_of(l->store);
@@ -542,16 +625,18 @@ static bool cannot_fit(const struct plog *l)
     return a != NULL && a->budget != NULL && l->role == PLOG_RECORDS &&
            strncmp(l->topic, "__", 2) != 0 &&
            producers_pinned_bytes(l->producers) > PINNED_BYTES_FREE &&
-           memory_budget_used(a->budget, a->kind) / COPIES >
-               MAX(a->budget->state_bytes, memory_budget_limit_max(a->budget, a->kind));
+           a->budget->pinned_bytes >
+               MAX(a->budget->ceiling_bytes - a->budget->state_bytes / OTHER_STATE_PART,
+                   memory_budget_limit_max(a->budget, a->kind));
 }
 
 enum err spill_at_open(struct plog *l, bool is_last)
 {
     spill_count(l);
-    if (is_above(l->store, SPILL_PERCENT) && plog_mirror(l, NULL).mode == MIRROR_LOG_NEVER) {
+    if (is_above(l->store, SPILL_PERCENT / 2) && plog_mirror(l, NULL).mode == MIRROR_LOG_NEVER) {
         transactions_forget_superseded(producers_transactions(l->producers));
     }
+    spill_count(l);
     TRY(spill_blocking(l, is_last));
     spill_count(l);
     return is_last && cannot_fit(l) ? fail(ERR_IO,

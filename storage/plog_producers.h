@@ -26,8 +26,10 @@ enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t
 /* ---- internal to storage ---- */
 
 struct log_spill {
-    size_t charged_bytes;
-    size_t count_at_open; /* producers left in memory by the last spill of startup */
+    size_t charged_bytes, pinned_bytes;
+    size_t copy_bytes;     /* checkpoints in memory, charged to MEMORY_JOURNAL */
+    size_t flushing_bytes; /* the checkpoint that the running flush writes */
+    size_t count_at_open;  /* producers left in memory by the last spill of startup */
     /* No spill starts before this time, because the last spill failed or had nothing to write. */
     uint64_t write_after_us;
     int32_t files_on_disk;   /* number of spill files, including unlisted files */
@@ -41,12 +43,16 @@ struct store_spill {
     int running[2];          /* jobs that read, and jobs that write */
     bool has_news;           /* a job may be ready to start */
     bool is_behind;          /* the memory is full, and spills are running */
-    bool has_large_log;      /* a log may have more than PRODUCERS_PER_LOG_MAX */
+    bool has_large_log;      /* a log may have too many producers for its checkpoint */
     uint64_t quiet_until_us; /* warnings are suppressed until this time */
 };
 
 /* Call after the log's producer state has changed. */
 void spill_count(struct plog *l);
+/* Call after l->checkpoint or flushing_bytes has changed. */
+void spill_count_copies(struct plog *l);
+/* False if there is no memory now for a checkpoint that would only shorten the next startup. */
+bool spill_allows_checkpoint(const struct plog *l);
 /* True if the log's appends must wait for spills. */
 bool spill_holds_back(const struct plog *l);
 /* Blocks. Call after each batch that startup scans, and with `is_last` at the end. Returns ERR_NOSPACE if neither memory nor the disk has

@@ -9,6 +9,7 @@ enum {
     PROCESS_BYTES = 12 << 20,   /* program, stacks, tables of the allocator */
     STATELESS_BYTES = 40 << 20, /* the process and its smallest buffers */
     FRAGMENTATION_PART = 8,
+    LOADED_FRAGMENTATION_PART = 64, /* state that was just loaded has few gaps */
     /* Journal groups, scratch buffers and disk reads. */
     FIRST_CORES = 2,
     FIRST_CORE_BYTES = 10 << 20,
@@ -31,6 +32,7 @@ void memory_budget_of(struct memory_budget *b, uint64_t process_bytes, int cores
 
     memory_budget_init(b, limit - PROCESS_BYTES - limit / FRAGMENTATION_PART,
                        (limit - STATELESS_BYTES) / 3 * 2, cores);
+    b->ceiling_bytes = limit - PROCESS_BYTES - limit / LOADED_FRAGMENTATION_PART;
 }
 
 size_t memory_share_bytes_min(int cores)

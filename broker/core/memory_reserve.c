@@ -2,7 +2,7 @@
  *
  * LEDGER   A count-min sketch: each taker adds to two slots, and the smaller slot is its total. Nothing is subtracted. A total counts
  *          only as far as the kind is still beyond its limit, and the ledger is cleared once the kind is well below it.
- * CEILINGS All state together stays below state_bytes plus one reserve. GROWTH_WORK may use a second one, and loading a little more.
+ * CEILINGS All state together stays below state_bytes, or the inherited state, plus one reserve. GROWTH_WORK may use a second one.
  */
 #include "broker/core/memory_reserve.h"
 
@@ -27,12 +27,13 @@ static bool has_reserve(enum memory_kind kind)
 
 static size_t room_below(const struct memory_budget *b, size_t ceiling)
 {
-    return ceiling - MIN(memory_budget_state_used(b), ceiling);
+    return ceiling - MIN(memory_budget_state_counted(b), ceiling);
 }
 
-size_t memory_load_room(const struct memory_budget *b)
+size_t memory_load_room(const struct memory_budget *b, bool is_overfull)
 {
-    return room_below(b, b->state_bytes + (b->total_bytes - b->state_bytes) / 2);
+    return MIN(memory_budget_headroom(b),
+               is_overfull ? room_below(b, memory_budget_safe_bytes(b)) : SIZE_MAX);
 }
 
 size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind,
@@ -41,6 +42,37 @@ size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind
     size_t limit = memory_budget_limit(b, kind);
 
     return has_other_brokers && has_reserve(kind) ? limit - limit / FAILOVER_PART : limit;
+}
+
+/* Returns where a reserve begins. Lowers `inherited` if state was deleted. */
+static size_t start_above(_Atomic size_t *inherited, size_t used, size_t limit)
+{
+    size_t bytes = *inherited;
+
+    if (used < bytes) {
+        *inherited = bytes = used > limit ? used : 0;
+    }
+    return MAX(bytes, limit);
+}
+
+/* A kind does not inherit what a flood can reach by itself, or each load would give the flood another reserve. */
+void memory_reserve_inherit(struct memory_reserve *r, const struct memory_budget *b,
+                            bool has_other_brokers)
+{
+    const size_t reserve = b->state_bytes / RESERVE_PART, state = memory_budget_state_counted(b);
+
+    if (state > b->state_bytes) {
+        r->inherited_bytes = state;
+    }
+    for (enum memory_kind k = MEMORY_TRANSACTIONS; has_reserve(k); k++) {
+        size_t most = memory_reserve_start(b, k, has_other_brokers) + reserve,
+               used = memory_budget_used(b, k);
+        size_t before = r->ledgers[k - MEMORY_TRANSACTIONS].inherited_bytes;
+
+        if (used > MAX(most, before + reserve)) {
+            r->ledgers[k - MEMORY_TRANSACTIONS].inherited_bytes = used;
+        }
+    }
 }
 
 static void ledger_clear(struct reserve_ledger *l)
@@ -97,8 +129,10 @@ bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
     ASSERT(has_reserve(a->kind));
     memory_settle(a);
     struct reserve_ledger *l = &r->ledgers[a->kind - MEMORY_TRANSACTIONS];
-    size_t limit = memory_reserve_start(b, a->kind, claim->has_other_brokers);
-    size_t wanted = memory_budget_used(b, a->kind) + claim->bytes;
+    size_t used = memory_budget_used(b, a->kind), wanted = used + claim->bytes;
+    size_t limit = start_above(&l->inherited_bytes, used,
+                               memory_reserve_start(b, a->kind, claim->has_other_brokers));
+    size_t start = start_above(&r->inherited_bytes, memory_budget_state_counted(b), b->state_bytes);
 
     if (wanted <= limit) {
         if (l->is_used && wanted < limit / 100 * MEMORY_HIGH_PERCENT) {
@@ -108,8 +142,8 @@ bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
     }
     size_t reserve = b->state_bytes / RESERVE_PART;
     size_t room = claim->growth == GROWTH_WORK
-                      ? room_below(b, b->state_bytes + 2 * reserve) / WORK_PART
-                      : room_below(b, b->state_bytes + reserve);
+                      ? room_below(b, MIN(start + 2 * reserve, b->ceiling_bytes)) / WORK_PART
+                      : room_below(b, MIN(start + reserve, b->ceiling_bytes - reserve));
 
     if (claim->bytes <= room && ledger_take(l, claim, reserve, wanted - limit)) {
         return true;

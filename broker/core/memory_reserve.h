@@ -4,7 +4,9 @@
  * of which one connection, one client id and one host each get only a part. A flood uses up its own part and is then refused, while
  * ordinary clients, which need little, are still admitted.
  *
- * Any core may call these functions. The reserve is written only while a kind is full.
+ * A node can *inherit* more state than it would have admitted, in a failover or from its disk. The reserve then begins above that state.
+ *
+ * Any core may call these functions. The reserve is written only by loads, and while a kind is full.
  */
 #pragma once
 
@@ -16,8 +18,11 @@ enum { RESERVE_KINDS = 3, RESERVE_SLOTS = 1024 };
 struct memory_reserve {
     struct reserve_ledger {
         _Atomic bool is_used;
+        _Atomic size_t inherited_bytes;      /* falls with the usage of the kind */
         _Atomic size_t slots[RESERVE_SLOTS]; /* bytes taken, by the hash of who took them */
     } ledgers[RESERVE_KINDS];
+    _Atomic size_t inherited_bytes; /* of all state */
+    _Atomic int waiting_loads;      /* coordinators that wait for memory */
 };
 
 enum memory_growth {
@@ -43,5 +48,10 @@ size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind
 bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
                            const struct memory_claim *claim);
 
-/* How many more bytes of state the node may load from its logs. This leaves room for all that the node has admitted itself. */
-size_t memory_load_room(const struct memory_budget *b);
+/* Call when stored state has been loaded and charged. */
+void memory_reserve_inherit(struct memory_reserve *r, const struct memory_budget *b,
+                            bool has_other_brokers);
+
+/* How many more bytes of state the node may load from its logs. A node gives up nearly all its buffers to load its whole state. With
+ * `is_overfull`, that has already failed, and the node keeps enough buffers for heavy traffic. */
+size_t memory_load_room(const struct memory_budget *b, bool is_overfull);

@@ -64,6 +64,7 @@ void memory_report_add(struct memory_report *r, const struct core *on)
             f->allowed_bytes = memory_allowed_bytes(on, k);
         }
     }
+    r->pinned_bytes += on->memory[MEMORY_PRODUCERS].pinned_bytes;
     r->waiting_coordinators += machines_waiting_for_memory(on);
 }
 
@@ -133,7 +134,10 @@ int32_t memory_report_problems(const struct memory_report *r, const struct image
 
     for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
         const struct memory_figures *f = &r->kinds[k];
-        size_t percent = f->used_bytes * 100 / MAX(f->allowed_bytes, (size_t)1);
+        /* Producers that can move to disk are a problem only if they fail to. */
+        size_t used = k == MEMORY_PRODUCERS && f->used_bytes < f->allowed_bytes ? r->pinned_bytes
+                                                                                : f->used_bytes;
+        size_t percent = used * 100 / MAX(f->allowed_bytes, (size_t)1);
 
         if (percent < MEMORY_HIGH_PERCENT ||
             (k >= MEMORY_STATE_KIND_COUNT && k != MEMORY_WAITING_FETCHES)) {
@@ -143,8 +147,8 @@ int32_t memory_report_problems(const struct memory_report *r, const struct image
 
         out[count++] = arena_format(
             arena, "the memory for %s is %zu %% full (%.1f of %.1f MiB)%.*s. When it is full, %s",
-            memory_kind_info(k)->name, percent, (double)f->used_bytes / MIB,
-            (double)f->allowed_bytes / MIB, BYTES_ARG(user), memory_kind_info(k)->when_full);
+            memory_kind_info(k)->name, percent, (double)used / MIB, (double)f->allowed_bytes / MIB,
+            BYTES_ARG(user), memory_kind_info(k)->when_full);
     }
     if (r->waiting_coordinators > 0) {
         out[count++] =

@@ -11,6 +11,7 @@ struct memory_report {
         uint64_t refusals, evictions;
         struct memory_user largest;
     } kinds[MEMORY_KIND_COUNT];
+    size_t pinned_bytes;         /* producer state that cannot move to disk */
     size_t waiting_coordinators; /* not loaded, for lack of memory */
 };
 

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/image.h"
 #include "protocol/compression.h"
 
 enum {
@@ -93,10 +94,24 @@ static size_t settle_state(struct core *c)
     return bytes;
 }
 
+static size_t load_room(const struct machine *m)
+{
+    const struct node *n = m->core->node;
+    const int others_waiting = n->memory_reserve.waiting_loads - (m->wanted_bytes > 0);
+
+    return memory_load_room(&n->memory, others_waiting > 0);
+}
+
+static void wanted_set(struct machine *m, size_t bytes)
+{
+    m->core->node->memory_reserve.waiting_loads += (bytes > 0) - (m->wanted_bytes > 0);
+    m->wanted_bytes = bytes;
+}
+
 /* A small state always loads, so that a flood of one kind does not stop the machines of another. */
 static bool is_out_of_room(const struct machine *m)
 {
-    return m->loaded_bytes > load_bytes(m) && memory_load_room(&m->core->node->memory) == 0;
+    return m->loaded_bytes > load_bytes(m) && load_room(m) == 0;
 }
 
 static void wait_for_memory(struct machine *m)
@@ -105,7 +120,7 @@ static void wait_for_memory(struct machine *m)
               "topic=%.*s partition=%d loaded_kib=%zu do=\"start the missing nodes, raise the "
               "container's memory or weir.memory.limit.bytes, or delete other groups\"",
               BYTES_ARG(m->kind->topic), m->partition->key.partition, m->loaded_bytes >> 10);
-    m->wanted_bytes = m->loaded_bytes + load_bytes(m);
+    wanted_set(m, m->loaded_bytes + load_bytes(m));
     forget_state(m);
     (void)settle_state(m->core);
     retry_later(m);
@@ -122,6 +137,10 @@ static void load_failed(struct machine *m, enum err e)
 
 static void load_end(struct machine *m)
 {
+    const struct core *c = m->core;
+
+    memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory,
+                           c->image != NULL && image_broker_count(c->image) > 1);
     m->active = true;
     m->kind->committed(m->state, m->next_offset);
     m->kind->loaded(m->state, m->next_offset);
@@ -276,12 +295,12 @@ static void load_begin(struct machine *m)
 {
     forget_state(m);
     m->stale = false;
-    if (m->partition->replica.role.serving &&
-        m->wanted_bytes > memory_load_room(&m->core->node->memory)) {
+    if (m->partition->replica.role.serving && m->wanted_bytes > load_room(m)) {
         retry_later(m);
         return;
     }
-    m->loaded_bytes = m->wanted_bytes = 0;
+    m->loaded_bytes = 0;
+    wanted_set(m, 0);
     if (!m->partition->replica.role.serving) {
         return; /* machine_role_changed() starts the load later */
     }
@@ -301,6 +320,7 @@ static void load_begin(struct machine *m)
 
 static void discard(struct machine *m)
 {
+    wanted_set(m, 0);
     list_remove(&m->core->partitions.machines, &m->link);
     mem_free(m);
 }

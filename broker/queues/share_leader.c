@@ -6,6 +6,7 @@
 #include "broker/queues/share_leader.h"
 
 #include "base/log.h"
+#include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_removal.h"
@@ -410,8 +411,13 @@ enum { LOAD_MEMORY_PERCENT = 110, GROUPS_ALWAYS_LOADED = 4, NO_MEMORY_RELOAD_US 
 
 static bool lacks_memory(const struct share_leader *l)
 {
+    struct core *c = l->partition->core;
+    struct node *n = c->node;
+
+    memory_settle(&c->memory[MEMORY_QUEUES]);
     return l->groups.len >= GROUPS_ALWAYS_LOADED &&
-           memory_excess(&l->partition->core->memory[MEMORY_QUEUES], LOAD_MEMORY_PERCENT) > 0;
+           memory_excess(&c->memory[MEMORY_QUEUES], LOAD_MEMORY_PERCENT) > 0 &&
+           memory_load_room(&n->memory, n->memory_reserve.waiting_loads > 0) == 0;
 }
 
 static enum err load_head(struct share_partition *sp, const struct share_head *head)
@@ -467,7 +473,11 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
         if (sp == NULL) {
             return fail(ERR_NOMEM, "out of memory for a share group");
         }
+        const struct core *c = l->partition->core;
+
         map_add(&l->groups, bytes_hash(group, l->seed), &sp->link);
+        memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory,
+                               c->image != NULL && image_broker_count(c->image) > 1);
     }
     if (sp->is_corrupt) {
         return OK;

@@ -258,8 +258,8 @@ static void map_loaded(void *context, int64_t valid_end)
     struct tiered_log *t = context;
     struct tiered_session *s = t->session;
 
-    if (s->pages.bytes.len >
-        MAX(memory_load_room(&t->partition->core->node->memory), (size_t)REMOTE_PAGE_BYTES_MAX)) {
+    if (s->pages.bytes.len > MAX(memory_load_room(&t->partition->core->node->memory, false),
+                                 (size_t)REMOTE_PAGE_BYTES_MAX)) {
         t->partition->core->memory[MEMORY_OBJECT_LISTS].refusals++;
         tiered_log_report(t, WORK_LOAD, "load the list of objects", "it does not fit in memory");
         map_lost(t);

@@ -67,6 +67,7 @@ enum {
     SNAPSHOT_CRC_AT = 12,
     SNAPSHOT_PRODUCER_BYTES = 18,
     SNAPSHOT_BATCH_BYTES = 26,
+    SNAPSHOT_OLD_READER_MAX = 10000,
     SNAPSHOT_FILE_FIELDS = 5,
     SNAPSHOT_FILE_BYTES = SNAPSHOT_PRODUCER_BYTES + SNAPSHOT_FILE_FIELDS * SNAPSHOT_BATCH_BYTES,
 };
@@ -592,17 +593,27 @@ static bool has_markers(const struct producers *p)
     return !transactions_is_empty(p->transactions);
 }
 
+/* Release 0.2.0 keeps only the last producers of a large snapshot, so a second pass writes those with an open transaction. */
+static int pass_of(const struct producers *p, const struct producer_entry *one)
+{
+    return p->by_age.len > SNAPSHOT_OLD_READER_MAX &&
+           transactions_begun_at(p->transactions, one->id) >= 0;
+}
+
 static enum err write_transactions(const struct producers *p, struct buf *out)
 {
     for (int32_t i = 0; i < p->files.len; i++) {
         TRY(buf_add(out, BYTES("\xff\xff\xff\xff"))); /* no coordinator epoch */
     }
-    list_for_each (&p->by_age, link) {
-        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
-        uint8_t epoch[sizeof(uint32_t)];
+    for (int pass = 0; pass <= (p->by_age.len > SNAPSHOT_OLD_READER_MAX); pass++) {
+        list_for_each (&p->by_age, link) {
+            const struct producer_entry *one =
+                CONTAINER_OF(link, const struct producer_entry, by_age);
+            uint8_t epoch[sizeof(uint32_t)];
 
-        wire_store_u32(epoch, (uint32_t)one->coordinator_epoch);
-        TRY(buf_add(out, (struct bytes){epoch, sizeof(epoch)}));
+            wire_store_u32(epoch, (uint32_t)one->coordinator_epoch);
+            TRY(pass_of(p, one) == pass ? buf_add(out, (struct bytes){epoch, sizeof(epoch)}) : OK);
+        }
     }
     return transactions_write(p->transactions, out);
 }
@@ -630,8 +641,13 @@ enum err producers_snapshot(const struct producers *p, struct buf *out)
     for (int32_t i = 0; i < p->files.len; i++) {
         to = write_file(to, &p->files.at[i]);
     }
-    list_for_each (&p->by_age, link) {
-        to = write_producer(to, CONTAINER_OF(link, const struct producer_entry, by_age));
+    for (int pass = 0; pass <= (p->by_age.len > SNAPSHOT_OLD_READER_MAX); pass++) {
+        list_for_each (&p->by_age, link) {
+            const struct producer_entry *one =
+                CONTAINER_OF(link, const struct producer_entry, by_age);
+
+            to = pass_of(p, one) == pass ? write_producer(to, one) : to;
+        }
     }
     ASSERT(to == begin + bytes);
     out->len += bytes;

@@ -114,7 +114,7 @@ def state_that_does_not_fit_is_loaded_when_there_is_room():
         attempt(node.at, "group", "delete", "-r", "g.*", "--yes", "--timeout", "2")
         return is_healthy(node.at)
 
-    groups, port = [f"g{i}" for i in range(250)], free_port()
+    groups, port = [f"g{i}" for i in range(350)], free_port()
     with Node(f"weir.memory.limit.bytes={256 * MIB}", f"weir.metrics.listener=127.0.0.1:{port}") as node:
         node.metrics_port = port
         with Client(node.at) as client:
@@ -126,7 +126,7 @@ def state_that_does_not_fit_is_loaded_when_there_is_room():
         node.set(f"weir.memory.limit.bytes={64 * MIB}")
         node.start()
         finding(node.at, "memory", "does not fit")
-        assert numbers(node)["weir_memory_used_bytes", 'kind="offsets"'] < 32 * MIB
+        assert numbers(node)["weir_memory_used_bytes", 'kind="offsets"'] < 50 * MIB
         until(delete_all, "every coordinator is loaded")
 
 

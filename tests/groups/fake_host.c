@@ -518,6 +518,7 @@ struct bytes fake_header(const struct fake_record *r, const char *name)
 void fake_memory_limit(struct fake_host *h, size_t state_bytes)
 {
     memory_budget_init(&h->budget, state_bytes, state_bytes, 1);
+    h->budget.ceiling_bytes = SIZE_MAX; /* a real node has room above its state */
     for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
         size_t bytes = h->memory[k].bytes;
 

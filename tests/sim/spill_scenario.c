@@ -3,6 +3,7 @@
  * Batches are appended as on a follower, without loading their producer. Whatever happens, a loaded producer must recognize its last
  * batches, accept the next one, and refuse a gap.
  */
+#include "broker/config/memory_shares.h"
 #include "storage/plog_producers.h"
 #include "storage/plog_raft.h"
 #include "storage/producers/spill.h"
@@ -381,6 +382,32 @@ SCENARIO(aborted_transactions_that_do_not_fit_keep_only_their_log_offline, SIM_F
     storage_host_free(s->host);
 }
 
+/* A node with 128 MiB, scaled down. */
+SCENARIO(aborted_transactions_may_use_most_of_the_memory, SIM_FEW_SEEDS)
+{
+    enum { SCALE = 256, ADMITTED = 1000000 / SCALE, STORED = 2800000 / SCALE };
+    const struct batch_header h = {.attributes = BATCH_TRANSACTIONAL};
+    struct stage *s = stage_new(run, 1 << 20);
+    struct memory_budget real;
+
+    memory_budget_of(&real, 128 << 20, 1);
+    memory_budget_init(&s->budget, real.total_bytes / SCALE, real.state_bytes / SCALE, 1);
+    s->budget.ceiling_bytes = real.ceiling_bytes / SCALE;
+    for (int i = 1; i <= STORED; i++) {
+        append(s, 0, i - 1, BATCH_TRANSACTIONAL);
+        abort_transaction(s, 0, 0);
+        if (i == ADMITTED || i == STORED) {
+            storage_settle(s->host);
+            SCENARIO_CHECK(storage_crash_and_restart(s->host, 1, true) == OK, "%s", err_crumb());
+            forget_end(s);
+            SCENARIO_CHECK(plog_is_known(log_of(s)) &&
+                               plog_admits_producer(log_of(s), &h) == (i == ADMITTED),
+                           "wrong state after %d aborts", i);
+        }
+    }
+    storage_host_free(s->host);
+}
+
 SCENARIO(spilled_producers_bound_the_checkpoint_of_a_log, SIM_FEW_SEEDS)
 {
     struct stage *s = stage_new(run, 1 << 30);
@@ -390,7 +417,11 @@ SCENARIO(spilled_producers_bound_the_checkpoint_of_a_log, SIM_FEW_SEEDS)
     }
     for (int life = 0; life < 2; life++) {
         storage_settle(s->host);
-        SCENARIO_CHECK(producers_count(plog_producers(log_of(s))) <= 10000, "too many in memory");
+        SCENARIO_CHECK(producers_count(plog_producers(log_of(s))) <= 12500, "too many in memory");
+        for (int32_t producer = BATCHES_MAX - 10000; producer < BATCHES_MAX; producer++) {
+            SCENARIO_CHECK(producers_epoch(plog_producers(log_of(s)), producer) == 0,
+                           "a rollback would forget producer %d", producer);
+        }
         check_producer(s, life);
         restart(s);
     }

@@ -17,12 +17,16 @@ static inline void squeeze(struct node *n, struct memory_budget *b, enum memory_
         return;
     }
     b->lent_bytes[kind] = 0;
+    if (kind == MEMORY_PRODUCERS) {
+        b->pinned_bytes = 0;
+    }
     for (int i = 0; i < node_core_count(n); i++) {
         struct memory_account *a = &node_core(n, i)->memory[kind];
-        const size_t bytes = a->bytes;
+        const size_t bytes = a->bytes, pinned = a->pinned_bytes;
 
         memory_account_close(a);
         memory_account_open(a, b, kind);
         memory_charge(a, bytes);
+        memory_pinned_set(a, pinned);
     }
 }

@@ -42,9 +42,10 @@ TEST(every_kind_gets_its_minimum_and_the_sum_fits)
     memory_budget_init(&b, TOTAL_BYTES, STATE_BYTES, 2);
     for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
         sum += fill(&a, &b, k);
+        memory_pinned_set(&a, k == MEMORY_PRODUCERS ? a.bytes : 0);
         CHECK(a.bytes + ENTRY_BYTES > b.minimum_bytes[k] && memory_kind_info(k)->name != NULL);
     }
-    CHECK(sum <= TOTAL_BYTES && memory_budget_state_used(&b) <= STATE_BYTES);
+    CHECK(sum <= TOTAL_BYTES && memory_budget_state_counted(&b) <= STATE_BYTES);
 }
 
 TEST(a_smaller_kind_grows_at_the_cost_of_a_full_one)
@@ -66,6 +67,20 @@ TEST(a_smaller_kind_grows_at_the_cost_of_a_full_one)
     CHECK(!memory_try_charge(&groups, SIZE_MAX));
     memory_account_close(&producers);
     CHECK_EQ(memory_budget_used(&b, MEMORY_PRODUCERS), 0);
+}
+
+TEST(only_pinned_producers_lower_the_limits_of_other_state)
+{
+    struct memory_budget b;
+    struct memory_account producers;
+
+    memory_budget_init(&b, TOTAL_BYTES, STATE_BYTES, 2);
+    CHECK(fill(&producers, &b, MEMORY_PRODUCERS) > STATE_BYTES);
+    CHECK_EQ(memory_budget_limit(&b, MEMORY_GROUPS), memory_budget_limit_max(&b, MEMORY_GROUPS));
+    memory_pinned_set(&producers, producers.bytes);
+    CHECK(memory_budget_limit(&b, MEMORY_GROUPS) < 2 * MIB);
+    memory_account_close(&producers);
+    CHECK_EQ(memory_budget_state_counted(&b), 0);
 }
 
 TEST(small_charges_do_not_write_to_the_budget)

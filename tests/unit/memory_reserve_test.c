@@ -9,6 +9,7 @@ struct rig {
     struct memory_budget budget;
     struct memory_reserve reserve;
     struct memory_account account;
+    size_t stored_bytes;
 };
 
 static struct rig *rig_new(struct arena *arena)
@@ -37,7 +38,7 @@ static void flood(struct rig *r, enum memory_growth growth, int hosts, int clien
 {
     for (int i = 0; i < FLOODS; i++) {
         while (admit(r, growth, i % hosts, i % clients, i % ports)) {
-            ASSERT(r->account.bytes < STATE_BYTES + STATE_BYTES / 8);
+            ASSERT(r->account.bytes < MAX(r->stored_bytes, (size_t)STATE_BYTES) + STATE_BYTES / 8);
         }
     }
 }
@@ -58,7 +59,24 @@ TEST(each_wider_flood_leaves_room_for_others)
     flood(r, GROWTH_ENTRY, FLOODS, FLOODS, FLOODS);
     CHECK(!admit(r, GROWTH_ENTRY, -1, -1, -1) && admit(r, GROWTH_WORK, 0, 0, 0));
     flood(r, GROWTH_WORK, 1, 1, 1);
-    CHECK(memory_load_room(&r->budget) > 0);
+    CHECK(memory_load_room(&r->budget, true) > 0);
+}
+
+TEST(the_reserve_begins_above_inherited_state)
+{
+    struct rig *r = rig_new(arena);
+
+    r->stored_bytes = 85 * MIB;
+    memory_charge(&r->account, r->stored_bytes);
+    CHECK(memory_load_room(&r->budget, false) > 0 && memory_load_room(&r->budget, true) == 0);
+    for (int load = 0; load < 20; load++) {
+        memory_reserve_inherit(&r->reserve, &r->budget, false);
+        flood(r, GROWTH_NEW_ID, 1, 1, FLOODS);
+        CHECK(admit(r, GROWTH_NEW_ID, 0, -1, -1) && admit(r, GROWTH_WORK, 0, 0, 0));
+    }
+    memory_account_close(&r->account);
+    r->stored_bytes = 0;
+    flood(r, GROWTH_NEW_ID, FLOODS, FLOODS, FLOODS);
 }
 
 TEST(a_flood_is_forgotten_once_its_memory_is_freed)

@@ -41,7 +41,7 @@ TEST(all_that_partitions_and_groups_may_hold_fits_beside_the_least_shares)
 
             memory_budget_of(&b, mib * MIB, cores);
             uint64_t held = b.state_bytes + b.state_bytes / 8; /* with both reserves */
-            CHECK(memory_load_room(&b) > held);
+            CHECK(memory_load_room(&b, true) > held);
             struct memory_shares s = memory_shares_of(mib * MIB, 0, cores, held);
             CHECK_SAYS(sum_of(s, cores) + held <= mib * MIB, "%" PRIu64 " MiB, %d cores", mib,
                        cores);

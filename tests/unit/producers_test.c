@@ -257,6 +257,26 @@ static struct producers *filled(void)
     return p;
 }
 
+TEST(a_large_snapshot_ends_with_the_producers_that_have_open_transactions)
+{
+    enum { HEADER_BYTES = 16, ENTRY_BYTES = 44, OTHERS = 10000, OPEN = 77777 };
+    struct producers *p = producers_or_die();
+    struct batch_header h = header_of((struct sent){OPEN, 0, 0, 1, 0});
+    struct buf b;
+
+    h.attributes = BATCH_TRANSACTIONAL;
+    CHECK_OK(producers_add(p, &h, 5000));
+    for (int i = 1; i <= OTHERS; i++) {
+        add(p, (struct sent){i, 0, 0, 1, i});
+    }
+    buf_init(&b, 1 << 20);
+    CHECK_OK(producers_snapshot(p, &b));
+    CHECK_EQ(wire_load_u64(b.at + HEADER_BYTES + (size_t)OTHERS * ENTRY_BYTES), OPEN);
+    CHECK_OK(producers_restore(p, buf_view(&b)));
+    buf_deinit(&b);
+    producers_free(p);
+}
+
 TEST(a_snapshot_comes_back_the_same)
 {
     struct producers *p = filled(), *q = producers_or_die();

@@ -16,8 +16,8 @@ enum {
     PROGRAM_BYTES = 12 * MIB,
     PARTITIONS = 4,
     NOTE_BYTES = 30000,
-    FIRST_GROUPS = 24, /* fill most of one broker with 48 MiB */
-    GROUPS_MAX = 64,
+    FIRST_GROUPS = 72, /* fill most of three brokers with 48 MiB */
+    GROUPS_MAX = 96,
     DELETE_TRIES_MAX = 120,
 };
 
@@ -39,16 +39,9 @@ static void draw(struct world *w, void *state)
     }
 }
 
-/* "Aa" and "BB" have the same hash, so all groups have one coordinator. A broker that inherited several full coordinators would refuse the
- * new offsets of the other parts too. */
 static struct bytes group_name(struct world *w, int number)
 {
-    const char *name = "flood-";
-
-    for (int bit = 1; bit < GROUPS_MAX; bit *= 2) {
-        name = world_text(w, "%s%s", name, (number & bit) != 0 ? "Aa" : "BB");
-    }
-    return bytes_of(name);
+    return bytes_of(world_text(w, "flood-%d", number));
 }
 
 static void add_group(struct world *w, struct memory *m)

@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""State that takes most of a node's memory stays in memory and usable. A larger limit stands in for a release that admitted more."""
+import contextlib
+
+from ask import Client, patiently
+from batch import batch
+from health import finding, is_healthy
+from id_floods import PARTITIONS, produce_everywhere
+from memory_flood import MIB, flood_tests, join
+from metrics import numbers
+from node import Node, Tests, free_port, until
+from share_client import Member, parts
+
+
+@contextlib.contextmanager
+def large_node():
+    port = free_port()
+    with Node(f"weir.memory.limit.bytes={512 * MIB}", "weir.cores=2", f"weir.metrics.listener=127.0.0.1:{port}",
+              "group.initial.rebalance.delay.ms=0") as node:
+        node.metrics_port = port
+        yield node
+
+
+def restart_with(node, mib):
+    node.kill9()
+    node.set(f"weir.memory.limit.bytes={mib * MIB}")
+    node.start()
+
+
+def check_new_group(node):
+    with Client(node.at) as client:
+        patiently(client.coordinator, "new")
+        patiently(client.commit, "new", "wide", {0: 1}, *patiently(join, client, "new"))
+
+
+def stored_offsets_load_and_new_groups_start():
+    with large_node() as node:
+        with Client(node.at) as client:
+            client.create("wide", 110)
+            patiently(client.coordinator, "any")
+            for group in range(220):
+                patiently(client.commit, f"g{group}", "wide", dict.fromkeys(range(110), 1), "", -1, "x" * 4000)
+        restart_with(node, 128)
+        with Client(node.at) as client:
+            until(lambda: len(client.call("list_groups", 4)["groups"]) == 220, "all groups are loaded")
+        check_new_group(node)
+
+
+def stored_share_groups_load():
+    def fetches(group):
+        with Member(node.at, f"g{group}", topic_id) as member:
+            results = parts(member.share_fetch({p: [] for p in range(PARTITIONS)}, max_wait_ms=100)).values()
+            return all(p["error_code"] == "NONE" for p in results)
+
+    with large_node() as node:
+        with Client(node.at) as client:
+            topic_id = client.create("wide", PARTITIONS)
+        for group in range(30):
+            until(lambda g=group: fetches(g), "the group has started")
+        assert numbers(node)["weir_memory_used_bytes", 'kind="queues"'] > 12 * MIB
+        restart_with(node, 48)
+        until(lambda: fetches(0), "the groups are loaded")
+        finding(node.at, "memory", "for queues")
+        assert "do not fit" not in node.log_of_this_start()
+        check_new_group(node)
+
+
+def active_producers_stay_in_memory(node):
+    """160,000 pairs of producer and partition with 128 MiB."""
+    with Client(node.at) as client:
+        client.create("wide", PARTITIONS)
+        patiently(client.end_of, "wide", PARTITIONS - 1)
+        for first in range(10**6, 10**6 + node.limit_bytes // 840 // PARTITIONS, 10):
+            results = produce_everywhere(client, [batch(producer_id=first + i, producer_epoch=0, sequence=0) for i in range(10)])
+            assert {error for result in results for error, _ in result} == {0}
+
+    def nothing_is_spilled():
+        assert node.figure("evictions_total", "producers") == 0 and node.figure("used_bytes", "producers") > node.limit_bytes * 0.4
+        until(lambda: is_healthy(node.at))
+    nothing_is_spilled()
+    return nothing_is_spilled
+
+
+tests = Tests()
+tests.test(stored_offsets_load_and_new_groups_start)
+tests.test(stored_share_groups_load)
+flood_tests(tests, active_producers_stay_in_memory)
+tests.end()
