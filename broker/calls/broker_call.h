@@ -50,7 +50,7 @@ struct broker_call {
     void *out;                        /* filled in if done() gets OK */
     struct client_request *of_client; /* if set, used instead of `in` and `out` */
     struct arena *arena;              /* holds the encoded request and what `out` points to */
-    uint64_t timeout_us;              /* 0: BROKER_CALL_US */
+    uint64_t timeout_us;              /* 0 means BROKER_CALL_US */
     /* Optional: on another node, the core that owns this partition serves the call, instead of core 0. */
     struct uuid topic_id;
     int32_t partition;

@@ -14,21 +14,21 @@
 
 /* How a missing topic is created. */
 struct broker_produce_topic {
-    int32_t partitions;         /* -1: num.partitions */
-    int16_t replication_factor; /* -1: default.replication.factor */
+    int32_t partitions;         /* -1 means num.partitions */
+    int16_t replication_factor; /* -1 means default.replication.factor */
     const struct image_config *configs;
     int32_t config_count;
 };
 
 /* One write. Everything that it points to must stay valid until done() or broker_produce_cancel(). */
 struct broker_produce {
-    const struct caller *caller; /* NULL: CALLER_NODE */
+    const struct caller *caller; /* NULL means CALLER_NODE */
     struct bytes topic;
     uint32_t partition; /* taken modulo the topic's partition count */
     struct bytes batch; /* in the format of protocol/batch_builder.h */
     const struct broker_produce_topic
         *create; /* if NULL, a missing topic fails at once with UNKNOWN_TOPIC_OR_PARTITION */
-    uint64_t timeout_us; /* 0: BROKER_CALL_US */
+    uint64_t timeout_us; /* 0 means BROKER_CALL_US */
     /* Called once, never inside broker_produce_start(). It may free or restart the write. If `error` is KAFKA_NONE, the batch is
      * committed at base_offset. Any other value comes from Produce or CreateTopics. After a timeout it is the last retriable error. */
     void (*done)(struct broker_produce *p, enum kafka_error error);

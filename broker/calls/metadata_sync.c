@@ -13,7 +13,8 @@
 #include "schema/registry_sync.h"
 
 enum {
-    CALL_US = 1000 * 1000, /* then the request is sent again, perhaps to a new controller */
+    /* After this time the request is sent again, perhaps to a new controller. */
+    CALL_US = 1000 * 1000,
     CALL_ARENA_BYTES = 64 << 10,
     RETRY_US = 100 * US_PER_MS,
 };

@@ -25,7 +25,8 @@ struct metadata_sync {
     enum err err;
 };
 
-/* False if core->image is always current, as on a single node. A wait is then allowed but unnecessary. */
+/* Returns false if core->image is always current, as on a single node. A wait is then allowed but
+ * unnecessary. */
 bool metadata_sync_is_needed(const struct core *c);
 void metadata_sync_start(struct core *c, struct metadata_sync *sync, uint64_t timeout_us);
 /* Waits for a version that is already known, without asking the controller. */

@@ -187,8 +187,9 @@ static enum call_status served_new(struct core *c, struct bytes head, struct byt
                              .arena = &s->arena,
                              .received_us = c->now_us,
                              .frame_bytes = body.len,
-                             .fetch_queued_us =
-                                 1, /* first in the queue: no connection keeps its place */
+                             /* Go first in the queue for fetch memory, because this call has no
+                              * connection that remembers its place. */
+                             .fetch_queued_us = 1,
                              .finish = served_finished};
     list_add_last(&c->broker_calls, &s->link);
     enum call_status status = decode(s, head, body);
