@@ -20,7 +20,7 @@ static const char not_in_yet[] =
     "this node has not joined the cluster yet; the client should try another broker";
 
 struct waiting {
-    struct list_link link; /* core->admission.waiting */
+    struct list_link link; /* in core->admission.waiting */
     struct exchange *e;
     struct bytes frame;
 };

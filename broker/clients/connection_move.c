@@ -22,8 +22,9 @@ enum {
         64 << 10, /* request plus response; above this the cost of a wake-up is negligible */
     MOVES_PER_WINDOW = 16,
     BUSY_PERCENT = 40,
-    OVERLOADED_PERCENT =
-        65, /* well below 100, because even a saturated core waits for the disk at times */
+    /* A core above this load counts as overloaded; well below 100, because even a saturated core
+     * waits for the disk at times. */
+    OVERLOADED_PERCENT = 65,
     SIMILAR_PERCENT = 10,
     RETURN_GAIN_PERCENT = 2 * SIMILAR_PERCENT,
     RETURNED_US = 30 * 1000 * 1000,

@@ -1,7 +1,8 @@
 /* broker/clients/forward.h: forwards requests to another node.
  *
- * APIs for the controller are flagged in schema/dispatch.h. The client's frame is sent to the controller unchanged and served there
- * like any other request, and the response frame is relayed to the client. Produce batches are forwarded to a partition's leader by
+ * APIs for the controller are flagged in the generated schema/dispatch.h. The client's frame is
+ * sent to the controller unchanged and served there like any other request, and the response frame
+ * is relayed to the client. Produce batches are forwarded to a partition's leader by
  * broker/partition/produce_forward.h.
  */
 #pragma once

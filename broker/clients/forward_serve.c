@@ -21,7 +21,7 @@
 
 struct served {
     struct request rq;
-    struct list_link link; /* core->forwarded */
+    struct list_link link; /* in core->forwarded */
     struct arena arena;
     const struct dispatch_row *row;
     struct peer_request *peer_request;

@@ -8,7 +8,7 @@
 #include "broker/core/core.h"
 
 struct kept_response {
-    struct list_link link; /* core->kept_responses */
+    struct list_link link; /* in core->kept_responses */
     int32_t node;
     uint64_t id;
     size_t len;

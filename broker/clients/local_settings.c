@@ -40,7 +40,8 @@ static bool applies_to_tls(const struct config *config, struct bytes name, struc
            security_protocol_has_tls(listener_protocol(config, listener));
 }
 
-/* Returns the listener that the setting's prefix names, among those that this node opens or connects to. Null if there is none. */
+/* Returns the listener that the setting's prefix names, among those that this node opens or
+ * connects to. Returns null if there is none. */
 static struct bytes own_listener_of(const struct core *c, struct bytes name)
 {
     const struct endpoints *own = &c->node->endpoints;

@@ -137,7 +137,8 @@ static bool inspect(struct request *rq, struct config_alteration *a)
 {
     alter_config_plan(a, rq->image, rq->core->config, rq->arena);
     if (a->error != KAFKA_NONE) {
-        a->error = KAFKA_NONE; /* the handler rejects it, without failing the other resources */
+        /* The handler rejects this resource, without failing the other resources. */
+        a->error = KAFKA_NONE;
         return false;
     }
     local_settings_check(rq, a);
