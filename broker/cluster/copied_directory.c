@@ -1,6 +1,7 @@
 /* broker/cluster/copied_directory.c: rewrites meta.properties and the history of a stopped node.
  *
- * ORDER    The cluster id comes first. So an interrupted fork never lets a refused copy start under the original's id.
+ * ORDER    The cluster id is written first. So an interrupted fork never lets a refused copy start
+ *          under the original's id.
  */
 #include "broker/cluster/copied_directory.h"
 
@@ -16,9 +17,8 @@ enum err copied_directory_open(struct env *env, const char *path, struct bytes f
     char lock[ENV_PATH_BYTES];
 
     *out = (struct copied_directory){.env = env, .path = path};
-    enum err e = identity_read(
-        env, path,
-        &out->found); /* read it first, so that no lock file is created in a wrong directory */
+    /* Read meta.properties first, so that no lock file is created in a wrong directory. */
+    enum err e = identity_read(env, path, &out->found);
     if (e == ERR_NOT_FOUND) {
         return fail(e, "%s is not a data directory: it has no meta.properties", path);
     }

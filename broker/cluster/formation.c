@@ -32,9 +32,9 @@
 #include <stdio.h>
 
 enum {
-    REQUEST_TIMEOUT_US = 5 * 1000 * 1000, /* request timeout */
-    AGAIN_US = 200 * 1000,                /* polling interval while formation makes progress */
-    WAITING_US = 1000 * 1000,             /* polling interval while it is blocked */
+    REQUEST_TIMEOUT_US = 5 * 1000 * 1000,
+    AGAIN_US = 200 * 1000,    /* polling interval while formation makes progress */
+    WAITING_US = 1000 * 1000, /* polling interval while it is blocked */
     PATIENCE_US = 6 * 1000 * 1000,
     LOG_REPEAT_US = 60 * 1000 * 1000,
     TEXT_BYTES = 500,

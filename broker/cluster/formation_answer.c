@@ -45,7 +45,7 @@ struct formation_state {
     struct core_job job;
     struct uuid founder;
     enum err agreed;
-    struct peer_request *peer_request; /* the founder's pending request; NULL: none */
+    struct peer_request *peer_request; /* the founder's pending request, or NULL if there is none */
     struct grant {
         int32_t node;
         struct uuid directory;

@@ -11,7 +11,8 @@
 enum history_state {
     HISTORY_CURRENT = 0,
     HISTORY_OLDER_COPY = 1, /* another node has seen a later state, so the node refuses to start */
-    HISTORY_RESTORING = 2,  /* restored or forked; until the node and its replicas have rejoined */
+    /* The directory was restored or forked, and the node or its replicas have not rejoined yet. */
+    HISTORY_RESTORING = 2,
 };
 
 /* The nodes that were absent when a quorum accepted this directory's state. Their sightings of a later state no longer stop this node. */

@@ -41,9 +41,10 @@ struct history_keeper {
     enum err saved;
     uint32_t step; /* this run's last step in `file` */
     uint64_t writes,
-        writes_before;        /* write count of all logs, in this round and the previous one */
-    uint64_t contradicted_us; /* when another node proved this directory to be older; 0: never */
-    bool restore_goes_on;     /* in this round, a core has not finished rejoining */
+        writes_before; /* write count of all logs, in this round and the previous one */
+    /* When another node proved this directory to be older, or 0 if never. */
+    uint64_t contradicted_us;
+    bool restore_goes_on; /* in this round, a core has not finished rejoining */
     bool in_round, wants_round, wants_step, is_dirty, is_stopping;
 };
 
@@ -147,7 +148,7 @@ static void announce_to_all(const struct history_keeper *k, bool has_new_step)
     }
 }
 
-/* ---- a round ---- */
+/* ---- one round: visit the cores, save and announce ---- */
 
 static void round_soon(struct history_keeper *k)
 {

@@ -92,8 +92,8 @@ static enum err read_metadata(struct quorum_rebuild *r)
     struct metadata_survey survey;
 
     TRY(open_store(n));
-    TRY(identity_read(n->env, n->data_dir,
-                      &r->id)); /* read it again, now that the directory is locked */
+    /* Read meta.properties again, now that the directory is locked. */
+    TRY(identity_read(n->env, n->data_dir, &r->id));
     n->broker_id = r->id.node_id;
     n->directory_id = r->id.directory_id;
     TRY(metadata_open_log(n->cores[0]));

@@ -24,7 +24,7 @@ enum { PROBE_US = 5 * 1000 * 1000, FOLDER_BYTES = 32 };
 struct rejoin {
     struct core *core;
     const char *gave_up;  /* why the node has stopped for good, or NULL */
-    uint32_t quorum_term; /* the term to adopt; 0: adopt the cluster id instead */
+    uint32_t quorum_term; /* the term to adopt; 0 means adopt the cluster id instead */
     /* The node that is probed, and its cluster. */
     int32_t node;
     char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
