@@ -20,8 +20,9 @@ struct endpoints {
     struct listener_config advertised[LISTENER_COUNT_MAX];
 };
 
-/* The strings in `out` point into the configuration. ERR_USAGE: the settings are inconsistent; the error text says what to fix. */
+/* The strings in `out` point into the configuration. Returns ERR_USAGE if the settings are
+ * inconsistent; the error text says what to fix. */
 enum err endpoints_of(const struct config *config, struct endpoints *out);
 
-/* Is it a wildcard address ("", "0.0.0.0" or "::"), which can be bound but not connected to? */
+/* Is `host` a wildcard address ("", "0.0.0.0" or "::"), which can be bound but not connected to? */
 bool host_is_everywhere(struct bytes host);

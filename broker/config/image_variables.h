@@ -14,7 +14,8 @@
 /* Returns true if `name` is a *_FILENAME or *_CREDENTIALS variable in the spelling of a setting, such as "ssl.keystore.filename".
  * These variables are stored with the unknown settings (config_extra()). */
 bool image_variable_names_secret(struct bytes name);
-/* Blocks. Converts these variables to ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
+/* Blocks. Converts these variables to ssl.* settings, if a listener is secured. Returns ERR_USAGE
+ * if a password file cannot be read. */
 enum err image_variables_resolve(struct env *env, struct config *c);
 
 /* Java options that Weir does not implement. They are stored as unknown settings, so that broker/config/config_guard.c can reject

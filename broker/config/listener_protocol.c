@@ -28,7 +28,7 @@ enum security_protocol security_protocol_find(struct bytes name)
 
 struct protocol_search {
     struct bytes listener;
-    struct bytes protocol; /* null: no entry yet */
+    struct bytes protocol; /* null means no entry yet */
 };
 
 static void search_entry(void *context, struct bytes entry)
