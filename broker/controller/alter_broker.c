@@ -18,7 +18,7 @@ enum { OTHERS_MAX = 256, NAMES_BYTES_MAX = 1 << 20 };
 struct candidate {
     struct bytes name;
     struct config_name parts;
-    const struct config_info *info; /* NULL: unknown setting */
+    const struct config_info *info; /* NULL means unknown setting */
     bool for_all;                   /* set as the cluster-wide default, not for one broker */
 };
 

@@ -89,7 +89,7 @@ static bool is_named(const struct dead_letter_check *c, struct bytes topic)
     return is_named_by_subscription(c->image, topic);
 }
 
-/* ---- hazards ---- */
+/* ---- hazards: compaction and schema validation ---- */
 
 /* Returns the enum hazard bits of a topic with these settings on one broker. */
 static uint32_t hazards_in(const struct config_view *view, struct own_configs own)

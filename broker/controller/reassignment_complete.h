@@ -16,7 +16,7 @@ struct reassignment_complete_row {
         lost; /* if set, the row reports that the node has lost its replica and needs a new replica id */
     struct takeover_request
         takeover;         /* if its replica_id is set, the row is only a takeover request */
-    int32_t newest_epoch; /* the result; -1: there is no such partition */
+    int32_t newest_epoch; /* the result; -1 if there is no such partition */
 };
 
 /* A node reports a lost replica by sending this value as partition_epoch in AlterPartition. Older controllers ignore such a row. The

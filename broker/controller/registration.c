@@ -132,7 +132,7 @@ struct registering {
     struct controller_call call;
     struct timer retry;
     bool under_way;
-    int failures; /* since the last successful registration */
+    int failures; /* failed attempts since the last successful registration */
     /* The controller that received the current request, and the last controller that accepted a registration. Each is identified by
      * its broker epoch. */
     int64_t pending_controller, accepted_controller;

@@ -20,8 +20,8 @@ enum survey_outcome {
 
 struct survey_replica {
     enum replica_condition condition;
-    int32_t last_term;  /* -1: unreachable */
-    int64_t end_offset; /* -1: unreachable */
+    int32_t last_term;  /* -1 if the replica is unreachable */
+    int64_t end_offset; /* -1 if the replica is unreachable */
 };
 
 struct survey_row {

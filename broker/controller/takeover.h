@@ -43,7 +43,7 @@
 
 /* A replica's request for a takeover. */
 struct takeover_request {
-    uint64_t replica_id; /* TAKEOVER_UNKNOWN: a leader only reports its term */
+    uint64_t replica_id; /* TAKEOVER_UNKNOWN if a leader only reports its term */
     int32_t term;
     int32_t log_term; /* term of the replica's last durable entry */
 };

@@ -16,7 +16,7 @@ enum { LOOK_US = 20 * 1000, WAIT_MS_MAX = 10 * 1000 };
 /* The state of one partition in the election. It has the same index as the partition's row in the survey. */
 struct unclean_row {
     struct elect_leaders_response_partition *out;
-    int32_t confirmed; /* node that must be the survivor; -1: any */
+    int32_t confirmed; /* node that must be the survivor; -1 means any */
 };
 
 struct unclean_election {

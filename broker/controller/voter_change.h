@@ -11,7 +11,7 @@
 /* An AddRaftVoter or RemoveRaftVoter request in progress. Allocate it in the request's arena. */
 struct voter_change {
     struct request *rq;      /* held until the response is filled in */
-    struct bytes cluster_id; /* null: the cluster id is not checked */
+    struct bytes cluster_id; /* null if the cluster id is not checked */
     int32_t node;
     bool joins;              /* true: add the voter; false: remove it */
     enum kafka_error *error; /* `error` and `message` point to fields of the response */
