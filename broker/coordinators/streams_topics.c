@@ -64,7 +64,7 @@ static void report_failure(struct creation *c)
     }
 }
 
-/* The wording is Kafka's. */
+/* Builds the message about unauthorized topics, in Kafka's wording. */
 static struct bytes describe_denied(struct arena *a, struct create_topics_response_topics topics)
 {
     struct bytes names = BYTES("");

@@ -77,7 +77,7 @@ static void session_unlist(struct share_session *s)
     s->core->stats.share_sessions--;
 }
 
-/* The session belongs to no core. */
+/* Frees a session that belongs to no core. */
 static void detached_free(struct share_session *s)
 {
     close_watch_cancel(&s->watch);

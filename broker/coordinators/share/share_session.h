@@ -30,11 +30,11 @@ struct share_session {
     struct core *core; /* NULL while the session moves between cores */
     uint64_t opened_us;
     struct bytes group, member;
-    int32_t lock_ms;      /* 0: not known yet */
+    int32_t lock_ms;      /* 0 if not known yet */
     int64_t lock_version; /* version of the image that lock_ms was read from */
     struct map_link link;
     struct list_link closing_link;
-    struct list fetches; /* struct share_session_fetch */
+    struct list fetches; /* list of struct share_session_fetch */
     struct close_watch watch;
     struct timer timer;
     struct share_call release;

@@ -29,7 +29,7 @@ struct marker_sender_part {
 };
 
 struct marker_sender {
-    struct list_link link; /* core->markings */
+    struct list_link link; /* in core->markings */
     struct core *core;
     struct txn_marking *of; /* NULL after marker_sender_forget() */
     struct marker_sender_order order;

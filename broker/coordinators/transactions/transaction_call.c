@@ -56,7 +56,7 @@ void transaction_call_start(struct core *c, const struct transaction_place *to,
 /* ---- the coordinator's node ---- */
 
 struct incoming {
-    struct list_link link; /* core->transactions_asked */
+    struct list_link link; /* in core->transactions_asked */
     struct core *core;
     struct peer_request *request;
     struct arena arena;

@@ -44,7 +44,7 @@ struct transaction_checks {
     int32_t count, in_flight;
     int32_t queries; /* requests to the coordinator so far */
     bool ready; /* the checks are finished, but may still wait for the client's earlier requests */
-    struct list_link link; /* core->transaction_checks */
+    struct list_link link; /* in core->transaction_checks */
     struct transaction_call call;
 };
 

@@ -12,7 +12,7 @@
 
 /* Allocated in the arena of its call. */
 struct waiting_call {
-    struct list_link link; /* txn->waiting */
+    struct list_link link; /* in txn->waiting */
     struct coordinator_call *call;
     txn_operation *operation;
 };

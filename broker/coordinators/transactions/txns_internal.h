@@ -31,7 +31,7 @@ enum {
 };
 
 struct txn {
-    struct map_link link; /* txns->by_id */
+    struct map_link link; /* in txns->by_id */
     struct bytes id;      /* owned */
     struct coordinator_subject subject;
     struct transaction_log_value
@@ -66,8 +66,8 @@ struct txns {
     struct txns_host host;
     uint64_t seed;
     struct map by_id;
-    struct list open;    /* struct txn */
-    struct list decided; /* struct txn, in the order of their records */
+    struct list open;    /* the open transactions (struct txn) */
+    struct list decided; /* list of struct txn, in the order of their records */
     struct coordinator_timer expiry;
 };
 

@@ -39,7 +39,7 @@ struct epoch_member {
     bool classic;  /* the member uses the classic protocol, with its own session_timeout_ms */
     bool instance_linked;
     struct bytes id;                   /* owned, like the other strings */
-    struct bytes instance_id, rack_id; /* null: none */
+    struct bytes instance_id, rack_id; /* each is null if the member has none */
     struct bytes client_id, client_host;
     int32_t rebalance_timeout_ms, session_timeout_ms;
 
@@ -57,7 +57,8 @@ struct epoch_group {
     const struct epoch_protocol *protocol;
     int32_t epoch, target_epoch;
     int64_t metadata_hash; /* hash of the group's topics, as stored with the group epoch */
-    int64_t target_ms;     /* when the target was computed, wall clock; 0: not yet */
+    /* wall-clock time when the target was computed, or 0 if it was not computed yet. */
+    int64_t target_ms;
     /* Like target_ms, on the monotonic clock; 0 if not computed since loading. */
     uint64_t target_us;
     bool topics_changed; /* the metadata has changed since the hash was computed */
@@ -79,9 +80,11 @@ struct epoch_protocol {
     enum config_key max_size;
     enum group_config_key session_timeout, assignment_interval;
 
-    /* Returns the member with this id, and creates it if necessary. NULL: no memory. */
+    /* Returns the member with this id, and creates it if necessary. Returns NULL if out of
+     * memory. */
     struct epoch_member *(*member_get)(struct groups *g, struct group *group, struct bytes id);
-    /* Writes the records that give a static member a new id, with epoch 0. Returns the new member. NULL: no memory. */
+    /* Writes the records that give a static member a new id, with epoch 0. Returns the new member,
+     * or NULL if out of memory. */
     struct epoch_member *(*take_over)(struct groups *g, struct epoch_member *old, struct bytes id);
     /* Writes the records that remove a member whose timeout has expired. */
     void (*remove)(struct groups *g, struct epoch_member *m, struct bytes reason);
@@ -168,7 +171,7 @@ void epoch_reconcile(struct groups *g, struct epoch_member *m, struct epoch_owne
 /* ---- epoch_arrive.c: which member a request is from ---- */
 
 struct group_refusal {
-    enum kafka_error error; /* NONE: not refused */
+    enum kafka_error error; /* KAFKA_NONE if the request is not refused */
     struct bytes message;
 };
 

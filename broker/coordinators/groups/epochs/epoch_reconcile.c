@@ -17,7 +17,8 @@ struct step {
     bool waits;                  /* the target has parts that other members still hold */
 };
 
-/* The target may be older than the member's subscription. */
+/* Keeps only the parts that the member subscribes to, because the target may be older than the
+ * subscription. */
 static struct group_parts subscribed(struct groups *g, const struct epoch_member *m,
                                      struct group_parts parts)
 {

@@ -33,7 +33,7 @@ static inline bool group_parts_have(struct group_parts parts, struct group_part 
 {
     return group_parts_find(parts, p.topic_id, p.partition) != NULL;
 }
-/* Ignores the epochs. */
+/* Compares two sets, ignoring the epochs of their parts. */
 bool group_parts_equal(struct group_parts a, struct group_parts b);
 /* The number of different topic ids in the set. */
 int32_t group_parts_run_count(struct group_parts parts);

@@ -3,5 +3,6 @@
 
 #include "broker/coordinators/groups/groups_internal.h"
 
-/* The topics are those of the newest image, sorted by name. Calls groups_break() if there is no memory. */
+/* Returns the hash of `topics`, which must come from the newest image and be sorted by name. Calls
+ * groups_break() if there is no memory. */
 int64_t group_topics_hash(struct groups *g, const struct image_topic *const *topics, int32_t count);

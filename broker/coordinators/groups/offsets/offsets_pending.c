@@ -10,7 +10,7 @@
 
 struct pending_offset {
     struct map_link by_key;
-    struct list_link link; /* pending_transaction.offsets */
+    struct list_link link; /* in pending_transaction.offsets */
     struct pending_transaction *of;
     uint64_t number;
     struct offset_commit_key key;

@@ -37,7 +37,8 @@ struct streams_layout {
     /* STREAMS_READY, or one of the three statuses about topics. Tasks are assigned only if it is STREAMS_READY. */
     enum streams_status status;
     struct bytes detail; /* the text of the status; null if ready */
-    /* By subtopology index. NULL unless the status is STREAMS_READY or STREAMS_MISSING_INTERNAL_TOPICS. */
+    /* The number of tasks, indexed by subtopology. NULL unless the status is STREAMS_READY or
+     * STREAMS_MISSING_INTERNAL_TOPICS. */
     const int32_t *task_counts;
     int32_t task_total;
     /* Sorted by name. Empty if task_counts is NULL. */
@@ -64,7 +65,7 @@ struct streams_topic_source streams_topics_of_image(const struct image *image);
 /* Computes the layout, whose size is counted in t->memory until it is freed. Can fail with ERR_NOMEM. */
 enum err streams_layout_new(const struct streams_topology *t, struct streams_topic_source source,
                             struct streams_layout **out);
-/* NULL is allowed. */
+/* Frees the layout. `l` may be NULL. */
 void streams_layout_free(struct streams_layout *l);
 
 /* Replaces l->failure with a copy of the text, or with NULL if there is no memory. */

@@ -51,5 +51,5 @@ struct sticky_group {
     int32_t member_count;
 };
 
-/* Sets new_active and new_standby of every member. ERR_NOMEM if the arena is exhausted. */
+/* Sets new_active and new_standby of every member. Returns ERR_NOMEM if the arena is exhausted. */
 enum err sticky_assign(struct sticky_group *g, struct arena *a);

@@ -38,7 +38,7 @@ static enum task_kind kind_of(const struct sticky_task *task)
     return task->is_stateful ? STATEFUL : STATELESS;
 }
 
-/* ---- room ---- */
+/* ---- how many tasks a member may take ---- */
 
 static bool has_other_extra(const struct balance *b, enum task_kind kind, int32_t slot)
 {

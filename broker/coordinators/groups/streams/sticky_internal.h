@@ -63,7 +63,7 @@ int32_t sticky_lightest(const struct sticky *s, int32_t first, int32_t end);
 int32_t sticky_best_with_state(const struct sticky *s, const struct sticky_task *task,
                                int32_t limit, const bool *excluded);
 
-/* ---- sticky_active.c, sticky_standby.c: ERR_NOMEM ---- */
+/* ---- sticky_active.c and sticky_standby.c; both can fail with ERR_NOMEM ---- */
 
 /* Gives every task an owner. */
 enum err sticky_place_active(struct sticky *s);

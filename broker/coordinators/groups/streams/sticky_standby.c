@@ -150,7 +150,8 @@ enum err sticky_place_standbys(struct sticky *s)
     }
     p.low = (int32_t)(total / s->slot_count);
     p.high = p.low + (total % s->slot_count == 0 ? 0 : 1);
-    /* The most loaded members give first, so that none gives up a copy and then needs another. */
+    /* The most loaded members give up standby copies first, so that no member gives up a copy and
+     * then needs another. */
     run_pass(&p, (struct pass){.needs_state = true, .above = p.low});
     run_pass(&p, (struct pass){.above = INT32_MAX - 1});
     run_pass(&p, (struct pass){.above = p.high});

@@ -27,7 +27,7 @@ struct beat {
     struct group_refusal why;
 };
 
-/* Always returns false. */
+/* Sets the response's error. Always returns false. */
 static bool refuse(struct beat *b, enum kafka_error error, struct bytes message)
 {
     b->why = (struct group_refusal){error, message};
@@ -240,7 +240,8 @@ static bool read_owned(struct beat *b)
     b->owned[TASK_STANDBY] = request_lists(a, b->in->standby_tasks);
     b->owned[TASK_WARMUP] = request_lists(a, b->in->warmup_tasks);
     b->arrival.owned.parts = task_lists_parts(a, t, b->owned, 0);
-    /* An incomplete set would release tasks that the member still runs. */
+    /* Refuse the request if memory ran out, because an incomplete set would release tasks that the
+     * member still runs. */
     return !a->exhausted || refuse(b, KAFKA_INVALID_REQUEST, BYTES("The request is too large."));
 }
 
@@ -322,7 +323,7 @@ static void leave(struct beat *b)
 {
     struct streams_group_heartbeat_response *out = b->call->out;
 
-    note_shutdown(b); /* even from a member that was removed meanwhile */
+    note_shutdown(b); /* a shutdown request counts even if its member was removed meanwhile */
     b->why = epoch_leave(b->g, &b->group->streams->base, &b->arrival, b->call->arena);
     out->member_id = b->in->member_id;
     out->member_epoch = b->in->member_epoch;

@@ -62,7 +62,7 @@ struct streams_group {
     int32_t source_count;
 
     /* The remaining fields exist only in memory. */
-    struct streams_layout *layout; /* NULL: not computed yet */
+    struct streams_layout *layout; /* NULL if not computed yet */
     int64_t layout_hash;           /* hash of the topics from which `layout` was computed */
     int32_t endpoint_count;        /* number of members that have an endpoint */
     int32_t endpoint_epoch;        /* changes with the map of endpoints to partitions */
@@ -85,7 +85,7 @@ enum err streams_new(struct groups *g, struct group *group);
 /* Replaces the topology; NULL removes it. Members must have no tasks. Can fail with ERR_NOMEM. */
 enum err streams_set_topology(struct groups *g, struct streams_group *sg,
                               const struct streams_group_topology_value *value);
-/* Returns the member, and creates it if necessary. NULL: no memory. */
+/* Returns the member, and creates it if necessary. Returns NULL if out of memory. */
 struct epoch_member *streams_member_get(struct groups *g, struct group *group, struct bytes id);
 void streams_member_free(struct groups *g, struct streams_member *m);
 /* "NotReady", or the result of epoch_group_state(). */

@@ -137,7 +137,7 @@ static struct group_parts assignor_output(struct arena *a, const struct sticky_m
     return parts;
 }
 
-/* Returns an element for each member, in the order of the list. NULL: no memory. */
+/* Returns an element for each member, in the order of the list. Returns NULL if out of memory. */
 static const struct sticky_member *assign(struct arena *a, const struct streams_group *sg)
 {
     struct sticky_group input = {

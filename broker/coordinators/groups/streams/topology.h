@@ -54,11 +54,11 @@ streams_topology_from_request(struct arena *a,
 bool streams_topology_matches(struct arena *a, const struct streams_topology *t,
                               const struct streams_group_heartbeat_request_topology *in);
 
-/* Copies a record value, which may come from the log and need not be valid. *memory includes the copy's size until it is freed.
- * ERR_NOMEM. */
+/* Copies a record value, which may come from the log and need not be valid. *memory includes the
+ * copy's size until it is freed. Can fail with ERR_NOMEM. */
 enum err streams_topology_new(size_t *memory, const struct streams_group_topology_value *value,
                               struct streams_topology **out);
-/* NULL is allowed. */
+/* Frees the topology. `t` may be NULL. */
 void streams_topology_free(struct streams_topology *t);
 
 /* Compares the subtopologies, not the epochs. Those of `other` must be sorted. */
