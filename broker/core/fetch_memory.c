@@ -9,7 +9,8 @@
 #include "broker/core/node.h"
 
 enum {
-    /* Larger responses are no faster. This, the allowances and a full log cache fit in 512 MiB. */
+    /* The node's limit for records in responses; more would not be faster. This limit, the
+     * allowances and a full log cache fit in 512 MiB. */
     NODE_BYTES_MAX = 128 << 20,
     CORE_BYTES_MIN = 16 << 20, /* of that cap, however many cores there are */
     ALLOWANCES_MIN = 4,        /* above the limit, however low that is */
@@ -51,7 +52,7 @@ static size_t with_margin(size_t bytes)
     return bytes + MAX(bytes / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
 }
 
-/* Half of the margin. */
+/* The express pool is half of the margin by which a core may exceed its limit. */
 static size_t express_pool_bytes(const struct fetch_memory *m)
 {
     return (with_margin(m->limit_bytes) - m->limit_bytes) / 2;
@@ -91,7 +92,7 @@ static bool is_full(const struct core *c)
                            with_margin(MAX(max, free_share(m))) - pool);
 }
 
-/* A batch that is larger than the pool has it alone. */
+/* A batch that is larger than the express pool is admitted only while the pool is empty. */
 static bool express_has_room(const struct core *c)
 {
     const struct fetch_memory *m = &c->fetch_memory;
@@ -124,7 +125,8 @@ bool fetch_memory_take(struct core *c, struct fetch_claim *claim)
     if (claim->has_allowance || list_linked(&claim->link)) {
         return claim->has_allowance;
     }
-    fetch_memory_release(c, claim); /* what an earlier read has left in the express pool */
+    /* Release the bytes that an earlier read still holds in the express pool. */
+    fetch_memory_release(c, claim);
     if (list_empty(&c->fetch_memory.queue) && !is_full(c)) {
         grant(c, claim);
     } else if (claim->is_express && list_empty(&c->fetch_memory.express_queue) &&
@@ -135,7 +137,8 @@ bool fetch_memory_take(struct core *c, struct fetch_claim *claim)
     return claim->has_allowance;
 }
 
-/* A small rest of the allowance is not offered: it would load a batch from each further partition, only to find it too large. */
+/* A small remainder of the allowance is not offered: it would load a batch from each further
+ * partition, only to find it too large. */
 size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes)
 {
     size_t max = c->fetch_memory.limit_bytes == 0 ? SIZE_MAX : c->fetch_memory.limit_bytes;
@@ -274,7 +277,7 @@ void fetch_memory_unreserve(struct core *c, size_t bytes)
 
 void fetch_memory_return(struct core *c, size_t bytes)
 {
-    /* What was still on its way here when the node stopped has not been counted. */
+    /* At shutdown, records that were still in transit from another core have not been counted. */
     ASSERT(c->fetch_memory.lent_bytes >= bytes || c->node->closing);
     c->fetch_memory.lent_bytes -= MIN(bytes, c->fetch_memory.lent_bytes);
     wake_soon(c);

@@ -35,7 +35,7 @@ struct fetch_memory {
     size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
     size_t share_bytes;    /* the core's share of the memory limit */
     size_t cache_bytes;    /* the part of share_bytes that holds downloads from the object store */
-    struct list queue;     /* struct fetch_claim, ordered by since_us */
+    struct list queue;     /* list of struct fetch_claim, ordered by since_us */
     struct list express_queue; /* the claims in `queue` that may use the express pool */
     size_t express_bytes;      /* the used part of the express pool */
     size_t large_batch_bytes;  /* the size charged per allowance until large_batch_until_us */
