@@ -76,7 +76,7 @@ static const char *refusal_of(const struct alteration *a, const struct mirror_re
     return NULL;
 }
 
-/* Returns the new state. */
+/* Applies the action to one mirror, and returns the mirror's new state. */
 static enum mirror_state apply(const struct alteration *a, struct mirror_record mirror)
 {
     static const enum mirror_state targets[] = {[PAUSE] = MIRROR_PAUSED,
@@ -241,7 +241,8 @@ static void truncate_topic(struct alteration *a, const struct image_topic *topic
     out->state = bytes_of(mirror_state_name((enum mirror_state)mirror.state));
 }
 
-/* A record with a new epoch promotes an orphan (broker/partition/mirror_access.h). */
+/* Makes an orphaned mirror (broker/partition/mirror_access.h) writable, by storing a mirror record
+ * with a new epoch. */
 static void release_topic(const struct alteration *a, const struct image_topic *topic,
                           struct alter_mirrors_response_topic *out)
 {

@@ -21,7 +21,8 @@ enum { CHANGES_MAX = 10000 };
 struct change {
     struct bytes name;
     int8_t type;
-    const struct alter_user_scram_credentials_request_upsertion *upsertion; /* NULL: a deletion */
+    /* NULL if the change is a deletion. */
+    const struct alter_user_scram_credentials_request_upsertion *upsertion;
     struct scram_credential credential;
     struct alter_user_scram_credentials_response_result *result;
 };

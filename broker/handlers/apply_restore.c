@@ -49,7 +49,8 @@ static struct topic_plan plan_topic(struct metadata *m, const struct apply_resto
     return plan;
 }
 
-/* metadata_put_topic() would choose a new topic id and a new folder. */
+/* Writes the topic's records directly, because metadata_put_topic() would choose a new topic id and
+ * a new folder. */
 static void put_topic(struct metadata *m, const struct apply_restore_request *in,
                       const struct metadata_new_topic *topic,
                       struct restored_topic_record *restored)

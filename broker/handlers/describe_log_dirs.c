@@ -21,9 +21,9 @@ enum { VERSION_WITH_SPACE = 4 };
 struct sizing {
     struct partition_op op;
     struct request *rq;
-    int64_t bytes, next_deletion_ms; /* INT64_MAX: no deletion is scheduled */
+    int64_t bytes, next_deletion_ms; /* INT64_MAX if no deletion is scheduled */
     bool next_by_size, wants_next_deletion, wants_fault;
-    struct bytes fault; /* null: the log is healthy */
+    struct bytes fault; /* null if the log is healthy */
     uint32_t queue_stops;
     uint64_t replica_id;
     struct describe_log_dirs_response_partition *out;

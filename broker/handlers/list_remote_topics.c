@@ -34,7 +34,8 @@ static void respond(struct task *t)
     store_task_respond(t);
 }
 
-/* A long name is incomplete in its folder's name, so until the manifest is read, a match of the beginning must do. */
+/* A long topic name is truncated in its folder's name. So until the manifest is read, only a prefix
+ * can be compared. */
 static bool is_wanted(const struct listing *l, struct bytes name, bool is_whole)
 {
     for (int32_t i = 0; i < l->in->names.len; i++) {

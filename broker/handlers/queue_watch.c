@@ -21,7 +21,7 @@ struct watching {
     struct request *rq;
     struct watched *at;
     int8_t *results;
-    int32_t started; /* so many of `at` have a call */
+    int32_t started; /* number of elements of `at` whose call has started */
     bool is_over;
 };
 
@@ -65,7 +65,8 @@ static void sent(struct request *rq)
     }
 }
 
-/* Once one call has ended, the others only look. So a request reports all partitions that have a backlog. */
+/* Once one call has ended, the remaining calls check their partitions without waiting. So a
+ * response reports all partitions that have a backlog. */
 static void start_next(struct watching *w, const struct queue_watch_request *in)
 {
     const struct queue_watch_request_partition *wanted = &in->partitions.at[w->started];

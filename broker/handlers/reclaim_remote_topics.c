@@ -16,7 +16,7 @@ struct reclaim {
     struct request *rq;
     const struct reclaim_remote_topics_request *in;
     struct reclaim_remote_topics_response *out;
-    struct alter_remote_folders_request change; /* its topics are in the order of the response */
+    struct alter_remote_folders_request change; /* lists the topics in the order of the response */
     struct alter_remote_folders_response changed;
     struct bytes own_name;
     int32_t at;

@@ -29,10 +29,11 @@ struct snapshot_restore {
     uint32_t entry_at; /* the listing is read from its end */
     bool is_second_read;
     bool is_recorded;
-    int32_t earlier_kinds;        /* bits of the kinds that an earlier restore has completed */
-    struct bytes rest;            /* the records that are still to be sent */
-    struct arena scratch;         /* for one record, or one call */
-    ARRAY_OF(int32_t) schema_ids; /* of the snapshot's default context, ascending */
+    int32_t earlier_kinds; /* bits of the kinds that an earlier restore has completed */
+    struct bytes rest;     /* the records that are still to be sent */
+    struct arena scratch;  /* for one record, or one call */
+    /* The ids of the snapshot's default context, in ascending order. */
+    ARRAY_OF(int32_t) schema_ids;
     struct apply_restore_response applied;
 };
 
