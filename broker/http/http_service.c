@@ -15,7 +15,8 @@ enum {
     DESCRIPTOR_SHARE =
         4, /* a service gets at most one in so many of the descriptors for connections */
     BORROWER_DESCRIPTOR_SHARE = 16,
-    MEMORY_SHARE = 4,            /* and this part of the memory for Kafka requests, in addition */
+    /* A service gets extra memory equal to 1/4 of the memory for Kafka requests. */
+    MEMORY_SHARE = 4,
     MEMORY_BYTES_MAX = 32 << 20, /* per core */
     PROCESS_BYTES_PER_TLS_CONNECTION = 256 << 10,    /* a connection uses about a tenth of that */
     PROCESS_BYTES_PER_WAITING_CONNECTION = 16 << 10, /* a long poll uses about a quarter of that */
@@ -29,7 +30,7 @@ struct http_service_listener {
     struct bytes caller_listener;
     char url[HTTP_URL_BYTES];
     int core_count;
-    struct http_identities identities[]; /* of each core */
+    struct http_identities identities[]; /* one cache for each core */
 };
 
 struct request_state {
