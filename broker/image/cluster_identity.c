@@ -10,7 +10,7 @@
 
 enum { HALF = sizeof(struct uuid) / 2 };
 
-/* Zero if the cluster is not a fork. */
+/* Returns the UUID in a fork's cluster id, or zero if the cluster is not a fork. */
 static struct uuid fork_of(struct bytes cluster_id)
 {
     struct uuid fork;

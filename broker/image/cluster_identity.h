@@ -14,7 +14,7 @@ struct image_edit;
 
 enum { FORK_ID_BYTES = sizeof(FORK_ID_PREFIX) + UUID_TEXT_BYTES };
 
-/* NULL until the cluster has an identity. Lives as long as the image. */
+/* Returns NULL until the cluster has an identity. Lives as long as the image. */
 const struct cluster_identity_record *image_cluster_identity(const struct image *i);
 /* True in a fork until its controller has marked what belongs to the original. Until then it owns nothing outside its own disks. */
 bool image_is_inherited(const struct image *i);

@@ -20,7 +20,7 @@ enum {
 
 struct image_tree {
     atomic_uint references;
-    uint16_t height; /* 0: the entries are blocks */
+    uint16_t height; /* 0 if the entries are blocks */
     uint16_t len;
     int32_t count; /* blocks in this subtree */
     void *at[FAN]; /* struct image_block, or struct image_tree of height - 1 */
@@ -382,7 +382,7 @@ bool image_tree_remove(struct image_tree **t, const struct image_order *order, c
 struct cursor {
     const struct image_tree *node[HEIGHT_MAX];
     int at[HEIGHT_MAX];
-    int depth; /* 0: at the end */
+    int depth; /* 0 if the cursor is at the end */
 };
 
 static const void *entry(const struct cursor *c)

@@ -39,7 +39,8 @@ static bool protects_dead_letters(const struct image_topic *topic)
            !sets(topic, TOPIC_CONFIG_WEIR_DEAD_LETTERS_PROTECT, BYTES("false"));
 }
 
-/* Is it a dead-letter topic that is meant to keep everything, like those of `weir share create`? */
+/* Is this a dead-letter topic that is meant to keep everything, like those of `weir share
+ * create`? */
 static bool keeps_dead_letters(const struct image_topic *topic)
 {
     return topic->settings.retention_ms < 0 && !inherits(topic, TOPIC_CONFIG_RETENTION_MS) &&
@@ -53,8 +54,8 @@ static void keep_messages(struct image_topic *topic, const struct sqs_queue_reco
     const int64_t seconds = queue != NULL ? queue->retention_seconds : SNS_RETENTION_SECONDS;
     const int32_t bytes = queue != NULL ? SQS_QUEUE_BATCH_BYTES : SQS_TOPIC_BATCH_BYTES;
 
-    s->queue.keeps_dedup_window =
-        s->queue.dedup_ms > 0; /* SQS and SNS promise the whole window at any rate */
+    /* SQS and SNS guarantee de-duplication for the whole window, whatever the message rate. */
+    s->queue.keeps_dedup_window = s->queue.dedup_ms > 0;
     s->retention_bytes = -1;
     s->relaxed = s->relaxed && !inherits(topic, TOPIC_CONFIG_WEIR_DURABILITY);
     s->unclean_election =

@@ -15,7 +15,8 @@
 enum {
     /* The largest message, with its own headers and those of a dead letter. Queues and SNS topics are created with this limit. */
     SQS_TOPIC_BATCH_BYTES = (1 << 20) + (80 << 10),
-    /* The same for an SNS notification, in which escaping can turn each byte into six. */
+    /* The batch size limit of an SQS queue. It must hold the largest SNS notification, in which
+     * escaping can turn each byte into six. */
     SQS_QUEUE_BATCH_BYTES = (6 << 20) + (128 << 10),
     SNS_RETENTION_SECONDS = 4 * 24 * 60 * 60,
 };

@@ -19,7 +19,7 @@ static inline const struct remote_folder_record *remote_folder_newest(const stru
     return r != NULL && uuid_equal(r->topic_id, topic_id) ? r : NULL;
 }
 
-/* NULL if the topic is not tiered. */
+/* Returns the topic's folder, or NULL if the topic is not tiered. */
 static inline const struct remote_folder_record *remote_folder_of(const struct image *i,
                                                                   struct uuid topic_id)
 {
@@ -35,7 +35,7 @@ enum remote_folder_access {
     REMOTE_FOLDER_OF_COPY,
 };
 
-/* False if this cluster must neither write nor delete in the folder. */
+/* Returns false if this cluster must neither write nor delete in the folder. */
 static inline bool remote_folder_is_owned(const struct image *image,
                                           const struct remote_folder_record *folder)
 {
@@ -46,7 +46,7 @@ static inline bool remote_folder_is_owned(const struct image *image,
 struct remote_folders_summary {
     int32_t owned_count;
     int32_t reclaim_term; /* the highest reclaim term of any folder */
-    int64_t store_id;     /* 0: no store is confirmed */
+    int64_t store_id;     /* 0 means no store is confirmed */
     bool lacks_store_id;  /* at least one owned folder has no store id */
     bool is_copy;         /* no folder is owned, and at least one is REMOTE_FOLDER_OF_COPY */
 };

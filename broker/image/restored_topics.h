@@ -3,7 +3,7 @@
 
 #include "broker/image/image_records.h"
 
-/* NULL if the topic was not restored. The record stays as long as the topic. */
+/* Returns NULL if the topic was not restored. The record stays as long as the topic. */
 const struct restored_topic_record *image_restored_topic(const struct image *image,
                                                          struct uuid topic_id);
 /* Returns a zeroed struct if the partition was not restored. */

@@ -8,8 +8,9 @@
 
 enum {
     BLOCK_IDS = 1 << 16,
-    SPREAD_PART = 64, /* of the remaining ids: how far apart the possible starts are */
-    GAP_PART = 2048,  /* of the remaining ids: left to a registry that counts from the highest id */
+    SPREAD_PART = 64, /* the possible starts of a range are spread over 1/64 of the remaining ids */
+    /* 1/2048 of the remaining ids is left for a registry that counts up from the highest id. */
+    GAP_PART = 2048,
     SPREAD_IDS_MIN = BLOCK_IDS,
     /* An import of a higher id would leave no room above it, so ranges do not try to stay above such an id. */
     FOLLOWED_ID_MAX = 2000 * 1000 * 1000,

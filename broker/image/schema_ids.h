@@ -22,7 +22,8 @@
 
 /* True once the cluster takes its ids from a range, or if the context has ids from another cluster's range. */
 bool schema_ids_need_range(const struct schema_store *s, struct bytes context);
-/* The next id of the current range, or the first of a new one, which `random` places. 0 if there is no room for another range. */
+/* Returns the next id of the current range, or the first id of a new range whose position depends
+ * on `random`. Returns 0 if there is no room for another range. */
 int32_t schema_ids_next(const struct schema_store *s, uint64_t random);
 /* The last id of the range that contains `id`. */
 int32_t schema_ids_range_end(int32_t id);

@@ -56,7 +56,7 @@ struct schema_missing schema_missing_at(const struct schema_store *s, int32_t at
     return schema_missing_parse(schema_store_setting_at(s, at).scope);
 }
 
-/* NULL if the topic has no link any more. */
+/* Returns NULL if the topic has no link any more. */
 static const struct link_record *link_of(const struct image *image, struct bytes name)
 {
     const struct image_topic *topic = image_topic_by_name(image, name);

@@ -44,7 +44,8 @@ bool schema_missing_has_reservation(const struct schema_store *s);
 /* Like schema_missing_check_id(), for reservations. `cluster` names the snapshot that `version` comes from, or is empty. */
 enum err schema_missing_check_reservations(const struct schema_store *s, struct bytes cluster,
                                            struct stored_version version);
-/* Adds the parameter that names the writing link to the target of a registry request. Null if the arena is exhausted. */
+/* Adds the parameter that names the writing link to the target of a registry request. Returns null
+ * if the arena is exhausted. */
 struct bytes schema_missing_link_target(struct arena *arena, struct bytes target,
                                         struct uuid link_id);
 

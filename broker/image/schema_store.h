@@ -19,14 +19,14 @@
 /* The longest subject, context or reference name that a metadata record can hold. */
 enum { SCHEMA_NAME_BYTES_MAX = INT16_MAX };
 
-/* These numbers are stored. */
+/* These numbers are stored in metadata records, and must not change. */
 enum schema_type { SCHEMA_TYPE_AVRO, SCHEMA_TYPE_PROTOBUF, SCHEMA_TYPE_JSON, SCHEMA_TYPE_COUNT };
 enum schema_setting_kind { SCHEMA_SETTING_CONFIG, SCHEMA_SETTING_MODE, SCHEMA_SETTING_KIND_COUNT };
 
 struct stored_reference {
     struct bytes name;
     struct bytes subject; /* as the client wrote it, which may be relative to the context */
-    struct bytes target;  /* the qualified subject that it means */
+    struct bytes target;  /* the qualified subject that `subject` resolves to */
     int32_t version;
 };
 
@@ -41,7 +41,7 @@ struct stored_schema {
     int32_t reference_count;
 };
 
-/* The schema with this id is in the subject's context. */
+/* One version of a subject. Its schema id belongs to the subject's context. */
 struct stored_version {
     struct bytes subject;
     int32_t version, id;
@@ -57,8 +57,8 @@ struct stored_setting {
 /* A context exists from its first schema on. It is never removed, so that its ids are not used again. */
 struct stored_context {
     struct bytes name;
-    int32_t highest_id; /* of all schemas that it has ever had */
-    bool is_deleted;    /* until it gets another schema */
+    int32_t highest_id; /* the highest id of any schema that the context has ever had */
+    bool is_deleted;    /* cleared when the context gets another schema */
 };
 
 /* The positions [first, end) in one of the store's orders. Each function that returns one names the function that reads it. */
@@ -86,7 +86,7 @@ struct bytes schema_subject_context(struct bytes subject);
 
 bool schema_store_schema(const struct schema_store *s, struct bytes context, int32_t id,
                          struct stored_schema *out);
-/* In order of context, then id. */
+/* Schemas are ordered by context, then by id. */
 int32_t schema_store_schema_count(const struct schema_store *s);
 struct stored_schema schema_store_schema_at(const struct schema_store *s, int32_t at);
 
@@ -103,7 +103,7 @@ struct stored_schema schema_store_referrer_at(const struct schema_store *s, int3
 
 bool schema_store_version(const struct schema_store *s, struct bytes subject, int32_t version,
                           struct stored_version *out);
-/* In order of subject (bytewise), then version. */
+/* Versions are ordered by subject (bytewise), then by version. */
 int32_t schema_store_version_count(const struct schema_store *s);
 struct stored_version schema_store_version_at(const struct schema_store *s, int32_t at);
 /* The versions of a subject. Read with schema_store_version_at(). If there are none, `first` is where the subject would be, which
@@ -115,7 +115,7 @@ int32_t schema_store_subject_count(const struct schema_store *s);
 /* The versions that use a schema, in order of subject, then version. Read with schema_store_use_at(). */
 struct schema_range schema_store_uses(const struct schema_store *s, struct bytes context,
                                       int32_t id);
-/* The same within one subject, whose context is the schema's. */
+/* Like schema_store_uses(), but only within one subject, whose context must be the schema's. */
 struct schema_range schema_store_uses_in(const struct schema_store *s, struct bytes subject,
                                          int32_t id);
 struct stored_version schema_store_use_at(const struct schema_store *s, int32_t at);
@@ -125,13 +125,13 @@ struct stored_version schema_store_use_at(const struct schema_store *s, int32_t 
 /* Returns null if nothing is set for exactly this scope. */
 struct bytes schema_store_setting(const struct schema_store *s, enum schema_setting_kind kind,
                                   struct bytes scope);
-/* In order of kind, then scope. */
+/* Settings are ordered by kind, then by scope. */
 int32_t schema_store_setting_count(const struct schema_store *s);
 struct stored_setting schema_store_setting_at(const struct schema_store *s, int32_t at);
 
 /* Returns 0 if the context has never had a schema. */
 int32_t schema_store_highest_id(const struct schema_store *s, struct bytes context);
-/* In order of name. */
+/* Contexts are ordered by name. */
 int32_t schema_store_context_count(const struct schema_store *s);
 struct stored_context schema_store_context_at(const struct schema_store *s, int32_t at);
 

@@ -26,7 +26,7 @@ static bool flag_of(struct own_configs own, enum topic_config_key key, bool othe
                                                                              : otherwise;
 }
 
-/* False if the setting names no strategy. */
+/* Returns false if the setting names no strategy. */
 static bool strategy_of(struct own_configs own, enum topic_config_key key,
                         enum subject_strategy *out)
 {
