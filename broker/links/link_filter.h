@@ -10,7 +10,8 @@ struct link_filter {
     struct topic_pattern *topics, *excluded_topics, *groups;
 };
 
-/* ERR_MALFORMED, ERR_LIMIT: a pattern is invalid, and err_cause() says which and why. ERR_NOMEM. Deinitialize it after an error too. */
+/* Returns ERR_MALFORMED or ERR_LIMIT if a pattern is invalid; err_cause() says which and why. Can
+ * also fail with ERR_NOMEM. Deinitialize the filter even after an error. */
 enum err link_filter_init(struct link_filter *f, const struct link_record *link);
 void link_filter_deinit(struct link_filter *f);
 

@@ -40,18 +40,19 @@ struct mirror_partition {
     struct list_link link, due_link;
     struct timer retry;
     int64_t generation, revision; /* of the mirror record */
-    int64_t listed_version; /* of the last image in which the log was no orphan and had a record */
+    /* Version of the last image in which the log had a mirror record and was not an orphan. */
+    int64_t listed_version;
     struct uuid source_id;
     bool accepts_loss;
 
-    struct mirror_client *client; /* NULL: it is not being copied */
+    struct mirror_client *client; /* NULL while the partition is not being copied */
     struct map_link by_source;    /* in the client */
     struct mirror_fetcher *fetcher;
     struct list_link place;      /* in fetcher->partitions or client->waiting */
     struct list_link dirty_link; /* in fetcher->dirty */
     uint64_t look_up_us;         /* the earliest time of the next look-up */
     bool is_asked;               /* the pending Metadata request has its topic */
-    uint32_t failures;           /* since the last good response */
+    uint32_t failures;           /* failures since the last good response */
     uint32_t doubts;             /* how often in a row a reason to stop was seen */
     int32_t leader_epoch;        /* of the source's partition */
     bool
@@ -118,7 +119,7 @@ struct mirror_cursor {
     bool has_begun;
     struct bytes rest;    /* of that partition's records; not checked yet */
     struct bytes checked; /* to be appended; in the frame or in `converted` */
-    uint64_t blocked_us;  /* when the response began to wait; 0: it does not wait */
+    uint64_t blocked_us;  /* when the response began to wait, or 0 if it is not waiting */
 
     struct bytes unscanned; /* the end of `checked` whose schemas may be missing here */
     bool awaits_schema;

@@ -192,7 +192,7 @@ static void read_ended(struct partition_read *r)
     o->read_state = READ_DONE;
 }
 
-/* ERR_LIMIT: the read has not ended yet. */
+/* Returns ERR_LIMIT if the read has not ended yet. */
 static enum err scan_mirror(const struct mirror_partition *m, struct scan *s)
 {
     struct mirror_overlap *o = m->overlap;

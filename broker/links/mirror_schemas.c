@@ -56,8 +56,9 @@ enum {
 };
 
 struct id_entry {
-    uint64_t hash;     /* a numeric id is its own hash */
-    uint64_t asked_at; /* of a miss: mirror_core.responses when the source was last asked */
+    uint64_t hash; /* a numeric id is its own hash */
+    /* For an id that was not found: mirror_core.responses when the source was last asked. */
+    uint64_t asked_at;
 };
 
 struct id_set {
@@ -83,7 +84,7 @@ struct found_id {
     bool resolves;  /* the id has a schema here */
     bool is_own;    /* that schema is a version of `subject` */
     bool is_unique; /* no two clusters give out this id */
-    bool is_listed; /* as missing or conflicting */
+    bool is_listed; /* the id is listed as missing or conflicting */
     bool is_suspect;
 };
 

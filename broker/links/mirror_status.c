@@ -129,8 +129,8 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
         .lost_from = m->lost_from,
         .lost_end = m->lost_end,
         .mark = m->generation == record->epoch ? mirror_marks_due(m) : (struct mirror_mark){0},
-        .stop =
-            m->revision == record->revision ? m->stop : MIRROR_STOP_NONE, /* it may be resumed */
+        /* A newer revision of the record may have resumed the mirror. */
+        .stop = m->revision == record->revision ? m->stop : MIRROR_STOP_NONE,
         .error = m->error == NULL ? "" : m->error};
     if (log.generation > mirror_generation(p) &&
         (log.mode != MIRROR_LOG_PROMOTED || !mirror_is_writable(record))) {

@@ -14,7 +14,7 @@ enum schema_copy_result {
     SCHEMA_COPIED,     /* the schema is committed here, or was here already */
     SCHEMA_UNKNOWN,    /* the source has no such schema */
     SCHEMA_REFUSED,    /* the schema is listed as missing, unless its id resolves here */
-    SCHEMA_CONFLICT,   /* its id resolves to another schema here */
+    SCHEMA_CONFLICT,   /* the schema's id belongs to another schema in this cluster */
     SCHEMA_UNANSWERED, /* the schema is not listed; another attempt may succeed */
 };
 

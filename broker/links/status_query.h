@@ -17,7 +17,8 @@ struct reported_mirror {
     const struct image_topic *topic;
     const struct mirror_record *record;
     struct reported_partition *partitions; /* one for each partition of the topic */
-    struct bytes wait;                     /* what its promotion waits for; null: unknown */
+    /* What the mirror's promotion waits for, or null if unknown. */
+    struct bytes wait;
 };
 
 struct status_query {
