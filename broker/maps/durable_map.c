@@ -32,7 +32,7 @@ enum {
 enum phase { OPENING, CONFIRMING, READING, LOADED, FAILED, ENDED };
 
 struct durable_map {
-    struct list_link link; /* core->durable_maps */
+    struct list_link link; /* in core->durable_maps */
     struct core *core;
     struct partition *partition; /* NULL once the map is closed */
     struct partition_observer observer;

@@ -62,7 +62,8 @@ void durable_map_drop(struct durable_map *s, struct bytes group);
 /* A mark is a sequence number that covers all changes made so far. Marks increase; 0 is always committed. */
 uint64_t durable_map_mark(const struct durable_map *s);
 bool durable_map_is_committed(const struct durable_map *s, uint64_t mark);
-/* False if many changes are unsent. The caller should then defer optional work (deliveries, timers) until committed(). */
+/* Returns false if many changes are unsent. The caller should then defer optional work (deliveries,
+ * timers) until committed(). */
 bool durable_map_has_room(const struct durable_map *s);
 
 /* Returns the violated invariant, or NULL. Call it between event loop iterations. */

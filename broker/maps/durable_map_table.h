@@ -31,7 +31,7 @@ struct stored_partition {
     int32_t partition;
     struct durable_map_session session;
     bool readable;      /* set by OPEN, and cleared by a write or a reload; not stored */
-    struct list groups; /* struct stored_group */
+    struct list groups; /* list of struct stored_group */
 };
 
 struct stored_group {
