@@ -6,7 +6,8 @@
 
 #include "broker/image/image_edit.h"
 
-/* ERR_CORRUPT: the topic or the link is missing, or the record has a value that no version of Weir writes. */
+/* Returns ERR_CORRUPT if the topic or the link is missing, or the record has a value that no
+ * version of Weir writes. */
 enum err mirror_record_apply(struct image_edit *edit, const struct mirror_record *r);
 /* These do nothing if there is no such mirror or link. */
 void mirror_removal_apply(struct image_edit *edit, struct uuid topic_id);

@@ -299,7 +299,7 @@ static enum err apply_access_key(struct metadata_applier *a, const void *record)
 /* One row per kind of record. A snapshot is written in the order of the rows. */
 static const struct metadata_kind {
     const struct message_info *record;
-    enum feature_level level; /* the lowest level at which it may be written */
+    enum feature_level level; /* the lowest level at which the record may be written */
     enum err (*apply)(struct metadata_applier *a, const void *record);
     void (*snapshot)(
         struct snapshot_output *out); /* NULL if another row's function writes this state */

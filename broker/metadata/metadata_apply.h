@@ -16,7 +16,7 @@ struct snapshot_output;
 /* With `base` NULL, starts from an empty image. The arena holds changes until they are flushed to the image. */
 enum err metadata_applier_new(const struct config *config, const struct image *base,
                               struct arena *arena, struct metadata_applier **out);
-void metadata_applier_free(struct metadata_applier *a); /* NULL is allowed */
+void metadata_applier_free(struct metadata_applier *a); /* `a` may be NULL */
 
 /* Returns NULL for an unknown record type. */
 const struct message_info *metadata_record_type(uint32_t key);

@@ -38,8 +38,8 @@ struct metadata {
     struct metadata_snapshots *snapshots;
     const struct image *durable; /* the newest image that may be published */
     const struct image *draft;
-    struct list pending; /* struct pending, oldest first */
-    struct list waiting; /* struct metadata_change, by wait_version */
+    struct list pending; /* list of struct pending, oldest first */
+    struct list waiting; /* list of struct metadata_change, by wait_version */
     /* Producer ids in [next, block_end) may be allocated. The log records block_end as the first unreserved id. */
     int64_t producer_id_next, producer_id_block_end;
     int64_t producer_id_durable_end;
@@ -72,8 +72,9 @@ struct metadata {
         struct timer timer;
         int32_t
             logged_limit; /* id of the node that the log last named as preventing a higher level */
-        int16_t initial[KAFKA_FEATURE_COUNT]; /* weir.initial.features; -1: not named */
-        bool began_empty;                     /* a single node that started with an empty log */
+        /* The levels from weir.initial.features; -1 for a feature that is not listed. */
+        int16_t initial[KAFKA_FEATURE_COUNT];
+        bool began_empty; /* a single node that started with an empty log */
         bool under_way;
         bool
             unlogged; /* on a single node: the image has a level that is not yet in the metadata log */

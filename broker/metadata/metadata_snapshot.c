@@ -24,7 +24,7 @@ struct metadata_snapshots {
     struct core *core;
     struct plog *log;
     struct env_lane *lane;
-    int64_t last;         /* end offset of the newest good snapshot; 0: none */
+    int64_t last;         /* end offset of the newest good snapshot, or 0 if there is none */
     uint64_t last_bytes;  /* size of that snapshot */
     uint64_t grown_bytes; /* log growth since that snapshot or the last attempt */
     bool held;

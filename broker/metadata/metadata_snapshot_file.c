@@ -65,7 +65,7 @@ struct output {
     struct env *env;
     int file;
     uint64_t at;
-    struct batch_builder_options options; /* of the next batch */
+    struct batch_builder_options options; /* the options of the next batch */
     struct batch_builder batch;
     struct buf bytes;
     struct snapshot_output state; /* its arena holds the records of one batch */

@@ -1,9 +1,11 @@
-/* broker/metadata/metadata_snapshot_file.h: snapshot files, each with all metadata at one offset of the log.
+/* broker/metadata/metadata_snapshot_file.h: snapshot files, each with all metadata at one offset of
+ * the log.
  *
- * PATH     <data>/metadata/<end offset, 20 digits>-<epoch, 10 digits>.checkpoint. Name and format are Kafka's, so
- *          kafka-dump-log --cluster-metadata-decoder can read it. See metadata_snapshot_file.c for the format.
+ * PATH     <data>/metadata/<end offset, 20 digits>-<epoch, 10 digits>.checkpoint. Name and format
+ *          are Kafka's, so kafka-dump-log --cluster-metadata-decoder can read it. See
+ *          metadata_snapshot_file.c for the format.
  * ATOMIC   A file with such a name is complete and durable. It is written under a temporary name.
- * BLOCKING Every function here blocks (B); call them only at startup or on a helper thread.
+ * BLOCKING Every function here blocks; call them only at startup or on a helper thread.
  */
 #pragma once
 
@@ -28,8 +30,8 @@ struct metadata_snapshot {
 enum err metadata_snapshot_write(struct env *env, const char *data_dir,
                                  const struct metadata_snapshot *s, uint64_t *bytes);
 
-/* Verifies each batch and passes it to fn, stopping at fn's first error. ERR_CORRUPT: the snapshot is damaged or incomplete;
- * fn may already have received part of it. */
+/* Verifies each batch and passes it to fn, stopping at fn's first error. Returns ERR_CORRUPT if the
+ * snapshot is damaged or incomplete; fn may already have received part of it. */
 enum err metadata_snapshot_read(struct env *env, const char *data_dir,
                                 struct metadata_snapshot_id id,
                                 enum err (*fn)(void *context, struct bytes batch), void *context,
@@ -47,8 +49,8 @@ enum err metadata_snapshot_read_chunk(struct env *env, const char *data_dir,
 /* Writes a received chunk to a temporary file. Chunks must be in order from 0; then call metadata_snapshot_install(). */
 enum err metadata_snapshot_write_chunk(struct env *env, const char *data_dir, uint64_t at,
                                        struct bytes piece);
-/* Verifies the received file and renames it into place. Calls fn as metadata_snapshot_read() does. ERR_CORRUPT: the file is
- * damaged or incomplete. */
+/* Verifies the received file and renames it into place. Calls fn as metadata_snapshot_read() does.
+ * Returns ERR_CORRUPT if the file is damaged or incomplete. */
 enum err metadata_snapshot_install(struct env *env, const char *data_dir,
                                    struct metadata_snapshot_id id,
                                    enum err (*fn)(void *context, struct bytes batch),

@@ -17,6 +17,6 @@ enum err partition_from_record(const struct partition_record *r, struct arena *a
 /* Fills in the fields that differ between `old` and `now`: replicas, leader and takeover. */
 void partition_to_change(struct partition_change_record *r, const struct image_partition *old,
                          const struct image_partition *now, struct arena *arena);
-/* Applies the change record to *p. ERR_CORRUPT: its fields are inconsistent. */
+/* Applies the change record to *p. Returns ERR_CORRUPT if its fields are inconsistent. */
 enum err partition_take_change(const struct partition_change_record *r, struct arena *arena,
                                struct image_partition *p);

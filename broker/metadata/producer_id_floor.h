@@ -3,7 +3,7 @@
 
 #include "broker/metadata/metadata.h"
 
-/* All producer ids that were allocated, as far as this node knows, are below the result. */
+/* Returns an upper bound: every allocated producer id that this node knows of is below it. */
 int64_t metadata_producer_id_end(const struct metadata *m);
 /* Makes sure that no id below `floor` is allocated from now on. Call it inside decide(). */
 void metadata_put_producer_id_floor(struct metadata *m, int64_t floor);

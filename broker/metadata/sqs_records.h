@@ -6,7 +6,8 @@
 
 #include "broker/image/image_edit.h"
 
-/* ERR_CORRUPT: the record's topic is missing, or the record has a value that no version of Weir writes. */
+/* Returns ERR_CORRUPT if the record's topic is missing, or the record has a value that no version
+ * of Weir writes. */
 enum err sqs_queue_record_apply(struct image_edit *edit, const struct sqs_queue_record *r);
 enum err sns_topic_record_apply(struct image_edit *edit, const struct sns_topic_record *r);
 enum err forwarding_record_apply(struct image_edit *edit, const struct forwarding_record *r);
