@@ -21,7 +21,7 @@ enum {
     TIMEOUT_MS = 5000,
     MS_PER_S = 1000,
     RENEW_BEFORE_S = 15 * 60,
-    REREAD_S = 5 * 60, /* credentials without an expiry */
+    REREAD_S = 5 * 60, /* how often credentials without an expiry time are read again */
     USABLE_S_MIN = 10,
     LIFETIME_S_MAX = 24 * 3600,
     HTTP_OK = 200,
@@ -37,7 +37,7 @@ struct fetch {
     struct arena arena;
     const struct s3_settings *settings;
     struct aws_credentials *out;
-    struct buf body; /* of the last response */
+    struct buf body; /* the body of the last response */
     int status;
 };
 
@@ -143,7 +143,7 @@ struct aws_credentials_times aws_credentials_times(const struct aws_credentials 
 
 /* ---- requests ---- */
 
-/* OK for any complete response. */
+/* Sends one HTTP request. Returns OK for any complete response, whatever its status. */
 static enum err request(struct fetch *f, struct http_call call)
 {
     struct http_client_response response = {.body = &f->body};
@@ -221,7 +221,7 @@ static enum err from_web_identity(struct fetch *f, struct bytes token_file, stru
     return aws_credentials_of_xml(buf_view(&f->body), f->out);
 }
 
-/* ERR_NOT_FOUND: the profile has no credentials. */
+/* Returns ERR_NOT_FOUND if the profile has no credentials. */
 static enum err from_profile(struct fetch *f)
 {
     static const char *const unsupported[] = {"role_arn", "credential_process", "sso_session",
@@ -287,7 +287,7 @@ static enum err from_instance(struct fetch *f)
 
     f->out->source = "the instance role (no other source is configured)";
     TRY(request(f, call));
-    /* A service without tokens, version 1, refuses that request. */
+    /* Version 1 of the instance metadata service has no tokens, and refuses the token request. */
     bool has_token =
         f->status != HTTP_FORBIDDEN && f->status != HTTP_NOT_FOUND && f->status != HTTP_NOT_ALLOWED;
     TRY(has_token ? check_status(f) : OK);
@@ -305,7 +305,7 @@ static enum err from_instance(struct fetch *f)
     return aws_credentials_of_json(buf_view(&f->body), f->out);
 }
 
-/* ERR_NOT_FOUND: no source is configured. */
+/* Returns ERR_NOT_FOUND if no source is configured. */
 static enum err from_chain(struct fetch *f)
 {
     const struct s3_settings *s = f->settings;

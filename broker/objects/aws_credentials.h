@@ -9,21 +9,23 @@ enum { AWS_KEY_BYTES = 256, AWS_TOKEN_BYTES = 12 << 10 };
 struct aws_credentials {
     char key_id[AWS_KEY_BYTES], secret[AWS_KEY_BYTES];
     char token[AWS_TOKEN_BYTES]; /* may be empty */
-    int64_t expires_ms;          /* wall clock; 0: unknown */
-    const char *source;          /* a constant text for people */
+    int64_t expires_ms;          /* wall clock, or 0 if unknown */
+    const char *source;          /* the name of the source, as a string literal for messages */
 };
 
-/* Blocks for some seconds at most. Files are read again each time. A configured source that fails is an error: the chain does not go
- * on to another identity. err_reason() holds no secret and no address.
- * ERR_AGAIN: the source is unreachable or overloaded. ERR_USAGE: it refuses, or there is none. ERR_NOMEM. */
+/* Blocks for some seconds at most. Files are read again each time. A configured source that fails
+ * is an error: the chain does not go on to another identity. err_reason() holds no secret and no
+ * address. Returns ERR_AGAIN if the source is unreachable or overloaded, and ERR_USAGE if the
+ * source refuses or none is configured. Can also fail with ERR_NOMEM. */
 enum err aws_credentials_fetch(struct env *env, const struct s3_settings *s,
                                struct aws_credentials *out);
 
-/* The responses of the container and metadata services, and that of STS. They fail with ERR_MALFORMED. */
+/* These parse the JSON response of the container or metadata service, and the XML response of STS.
+ * They fail with ERR_MALFORMED. */
 enum err aws_credentials_of_json(struct bytes text, struct aws_credentials *out);
 enum err aws_credentials_of_xml(struct bytes text, struct aws_credentials *out);
 
-/* Microseconds from the fetch. */
+/* When credentials are renewed and expire, in microseconds after they were fetched. */
 struct aws_credentials_times {
     uint64_t renew_us, usable_us;
 };

@@ -247,11 +247,11 @@ static enum err list_name(struct attempt *a, size_t folder_len, struct bytes *na
         e = list_folder(a, folder_len, name, names, buf_view(&content));
     } else if (e == ERR_USAGE) {
         e = list_file(a);
-    } else if (e == ERR_LIMIT) { /* to the caller, that would mean a full page */
+    } else if (e == ERR_LIMIT) { /* the caller would take ERR_LIMIT to mean a full page */
         e = fail(ERR_IO, "%s", err_reason());
     }
     buf_deinit(&content);
-    return e == ERR_NOT_FOUND ? OK : e; /* it was deleted meanwhile */
+    return e == ERR_NOT_FOUND ? OK : e; /* the entry was deleted meanwhile */
 }
 
 static enum err list_objects(struct attempt *a)
@@ -396,7 +396,8 @@ static enum err make_root(struct env *env, const char *root)
     TRY(make_folders(env, path, 0));
     for (char *slash = strrchr(path, '/'); slash != NULL; slash = strrchr(path, '/')) {
         *slash = 0;
-        (void)env_sync_dir(env, slash == path ? "/" : path); /* an old one may be unreadable */
+        /* Errors are ignored, because an existing parent directory may be unreadable. */
+        (void)env_sync_dir(env, slash == path ? "/" : path);
     }
     return OK;
 }

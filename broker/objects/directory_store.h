@@ -3,8 +3,8 @@
 
 #include "broker/objects/object_backend.h"
 
-/* ERR_USAGE if the absolute path is / or too long. */
+/* Returns ERR_USAGE if the absolute path is / or too long. */
 enum err directory_store_check_path(struct bytes path);
-/* Blocks. `path` is absolute. The directory is created if it is missing; if that fails, the requests report it.
- * ERR_USAGE as above. */
+/* Blocks. `path` is absolute. The directory is created if it is missing; if that fails, the
+ * requests report it. Returns ERR_USAGE if directory_store_check_path() rejects the path. */
 enum err directory_store_open(struct core *c, struct bytes path, struct object_driver **out);

@@ -32,7 +32,8 @@ struct object_backend {
     enum err (*open)(const struct object_backend *b, struct core *c, struct object_driver **out);
 };
 
-/* ERR_AGAIN may be retried. `why` is ignored on success. May call r->done(), and through it start(). */
+/* Reports the result of an attempt. After ERR_AGAIN the request may be retried. `why` is ignored on
+ * success. May call r->done(), and through it start(). */
 void object_attempt_end(struct object_request *r, enum err e, const char *why);
 
 /* The directory store writes an object under its key with a suffix of this length, and then renames it. */
@@ -40,7 +41,7 @@ enum { OBJECT_PARTIAL_SUFFIX_BYTES = sizeof(".0123456789abcdef.partial") - 1 };
 
 /* Like object_key_is_valid(), with room for that suffix. Such a key can be listed, read and deleted. */
 bool object_key_is_listable(struct bytes key);
-/* Is it empty, or a valid key followed by '/'? */
+/* Is `folder` empty, or a valid key followed by '/'? */
 bool object_folder_is_valid(struct bytes folder);
 
 /* One page of a listing while a driver collects it. Any thread may fill it. */
@@ -53,8 +54,8 @@ struct object_page {
 
 void object_page_init(struct object_page *p, const struct object_request *r);
 void object_page_deinit(struct object_page *p);
-/* Copies the entry, unless the request does not want it: it is invalid, outside the folder, or not after `after`. ERR_LIMIT if the
- * page is full; ERR_NOMEM. */
+/* Copies the entry, unless the request does not want it: it is invalid, outside the folder, or not
+ * after `after`. Returns ERR_LIMIT if the page is full, or ERR_NOMEM. */
 enum err object_page_add(struct object_page *p, const struct object_request *r,
                          struct object_entry entry);
 /* Sorts the page and makes it the request's result. */

@@ -32,9 +32,9 @@ struct queue {
 
 struct object_store {
     struct core *core;
-    struct object_driver *driver; /* NULL: this node has no store */
+    struct object_driver *driver; /* NULL if this node has no store */
     struct queue reads, others;
-    struct list timed; /* BACKING_OFF and ENDING */
+    struct list timed; /* requests in the states BACKING_OFF and ENDING */
     uint64_t timeout_us;
     bool is_released;
 };

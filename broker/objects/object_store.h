@@ -69,7 +69,7 @@ struct object_delete {
 struct object_list {
     struct bytes after; /* empty for the first page, then a copy of `next` */
     bool is_shallow;    /* list each subfolder as one entry, instead of its objects */
-    uint32_t entry_max; /* 0: OBJECT_LIST_ENTRIES_MAX */
+    uint32_t entry_max; /* 0 means OBJECT_LIST_ENTRIES_MAX */
 
     /* Results. Their memory is the store's and is valid only during done(). */
     const struct object_entry *entries;
@@ -97,16 +97,16 @@ struct object_request {
      *   ERR_CLOSED     the request was cancelled
      *   ERR_NOSPACE, ERR_IO, ERR_NOMEM */
     enum err err;
-    char why
-        [OBJECT_WHY_BYTES]; /* for people; it holds no credential, and not the store's location */
-    uint32_t attempts;      /* how often the request was sent */
+    /* A readable error message, without credentials or the store's location. */
+    char why[OBJECT_WHY_BYTES];
+    uint32_t attempts; /* how often the request was sent */
 
-    struct object_progress { /* the store's own */
+    struct object_progress { /* private to the object store */
         struct object_store *store;
         struct list_link link;
         struct timer timer;
         uint64_t submitted_us;
-        void *attempt; /* the backend's */
+        void *attempt; /* for the backend's use */
         uint8_t state;
         bool is_cancelled;
     } progress;
@@ -124,7 +124,8 @@ void object_store_cancel(struct core *c, struct object_request *r);
 
 bool object_key_is_valid(struct bytes key);
 
-/* Blocks. Validates the store's settings as opening does, but creates nothing. OK if there is no store. ERR_USAGE, ERR_NOMEM. */
+/* Blocks. Validates the store's settings as opening does, but creates nothing. OK if there is no
+ * store. Can fail with ERR_USAGE or ERR_NOMEM. */
 enum err object_store_check_settings(struct env *env, struct arena *a, const struct config *config);
 
 /* The hooks of broker/core/module.h. Opening sends no request, and fails with ERR_USAGE if the settings are invalid. */

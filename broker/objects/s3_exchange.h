@@ -13,7 +13,7 @@ enum { S3_CODE_BYTES = 64, S3_DETAIL_BYTES = 400 };
 
 /* What earlier responses have shown about the server. All false at first. */
 struct s3_server {
-    bool verifies_crc32c; /* so an upload needs no MD5, which is expensive */
+    bool verifies_crc32c; /* if set, an upload needs no MD5, which is expensive */
     bool rejects_crc32c;
     bool deletes_singly;
 };
@@ -25,7 +25,7 @@ struct s3_exchange {
 
     struct http_transfer transfer; /* set by s3_exchange_prepare() */
     struct object_page page;
-    char why[OBJECT_WHY_BYTES]; /* after a failure, for clients */
+    char why[OBJECT_WHY_BYTES]; /* the error message for clients after a failure */
     char detail
         [S3_DETAIL_BYTES]; /* the server's own text, which may name the bucket or the role: only for the broker's log */
     bool rejects_credentials;
@@ -50,7 +50,8 @@ void s3_exchange_init(struct s3_exchange *x, const struct s3_settings *settings,
                       struct s3_server *server, struct object_request *request);
 void s3_exchange_deinit(struct s3_exchange *x);
 
-/* Fills x->transfer with the next request. This reads the whole content of a put. ERR_NOMEM. */
+/* Fills x->transfer with the next request. This reads the whole content of a put. Can fail with
+ * ERR_NOMEM. */
 enum err s3_exchange_prepare(struct s3_exchange *x, const struct aws_credentials *credentials,
                              int64_t wall_ms);
 /* Returns the attempt's result, one of those of struct object_request. With OK, *goes_on says that another request is needed. */

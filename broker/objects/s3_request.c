@@ -21,7 +21,7 @@ enum {
 struct draft {
     struct s3_exchange *x;
     struct arena *arena;
-    struct bytes key; /* null: the request is for the bucket */
+    struct bytes key; /* null if the request is for the bucket */
     struct sigv4_field headers[HEADERS_MAX], parameters[PARAMETERS_MAX];
     uint32_t header_count, parameter_count;
 };

@@ -167,7 +167,7 @@ static enum err conclude_get(struct s3_exchange *x, const struct s3_response *re
 
 struct deletion {
     struct s3_exchange *x;
-    char code[S3_CODE_BYTES]; /* of the first key that failed */
+    char code[S3_CODE_BYTES]; /* the error code of the first key that failed */
     bool is_complete;
 };
 
@@ -207,7 +207,7 @@ static enum err conclude_delete(struct s3_exchange *x, const struct s3_response 
 struct listing {
     struct s3_exchange *x;
     struct object_entry entry;
-    struct bytes greatest; /* also of the keys that the page leaves out */
+    struct bytes greatest; /* the greatest key seen, including keys that the page leaves out */
     bool is_truncated, is_complete;
 };
 

@@ -305,8 +305,8 @@ static enum err read_profile(struct env *env, struct reading *r)
     if (!s->profile_is_named && variable(r, "AWS_SHARED_CREDENTIALS_FILE").len == 0 &&
         variable(r, "AWS_CONFIG_FILE").len == 0 &&
         aws_profile_read(env, r->arena, &s->profile, &r->profile) == ERR_USAGE) {
-        s->profile.credentials = s->profile.config =
-            NULL; /* a service may be locked out of its home */
+        /* A system service may have no access to its home directory. */
+        s->profile.credentials = s->profile.config = NULL;
     }
     TRY(aws_profile_read(env, r->arena, &s->profile, &r->profile));
     return !s->profile_is_named || aws_profile_exists(&r->profile)

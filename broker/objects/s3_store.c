@@ -22,7 +22,7 @@ enum {
     QUIET_WAIT_MS = 50, /* the precision of timeouts */
     BUSY_US =
         2000, /* a wake-up cannot be told from a ready socket, so a busy job returns after this time */
-    PROGRESS_BYTES = 4096, /* less than this within the timeout counts as none */
+    PROGRESS_BYTES = 4096, /* fewer bytes than this within the timeout count as no progress */
     RENEW_RETRY_US = 5 * US_PER_S,
     LOG_INTERVAL_US = 10 * US_PER_S,
     HEADER_BYTES = 128,
@@ -31,7 +31,7 @@ enum {
 struct attempt {
     struct list_link link;             /* in s3_store.attempts */
     struct list_link pump_link;        /* in one of the pump's lists, once it is handed over */
-    bool is_handed_over, is_cancelled; /* the core's */
+    bool is_handed_over, is_cancelled; /* only the core uses these flags */
 
     bool must_stop;
     uint64_t timeout_us, progress_us, progress_bytes;
@@ -66,7 +66,7 @@ struct s3_store {
     struct pump pump;
     struct renewal renewal;
     bool is_pumping, is_renewing;
-    bool is_completing; /* in callbacks: the pump is started after all of them */
+    bool is_completing; /* set while callbacks run; the pump is started after the last of them */
     struct aws_credentials credentials;
     uint64_t renew_at_us, usable_until_us, log_at_us;
 };
@@ -273,7 +273,7 @@ static void pump_done(struct core *c, struct core_job *job)
     s->is_completing = true;
     while (!list_empty(&s->pump.ended)) {
         struct attempt *a = pumped(list_take(&s->pump.ended));
-        if (a->exchange.rejects_credentials) { /* they may have been replaced */
+        if (a->exchange.rejects_credentials) { /* the credentials may have been rotated */
             s->renew_at_us = 0;
             s->usable_until_us = a->err == ERR_AGAIN ? 0 : s->usable_until_us;
         }

@@ -3,5 +3,6 @@
 
 #include "broker/objects/object_backend.h"
 
-/* Blocks, but sends no request. ERR_USAGE: a setting or variable is invalid. ERR_UNSUPPORTED: libcurl is missing. ERR_NOMEM. */
+/* Opens the driver. Blocks, but sends no request. Returns ERR_USAGE if a setting or variable is
+ * invalid, ERR_UNSUPPORTED if libcurl is missing, or ERR_NOMEM. */
 enum err s3_store_open(struct core *c, struct object_driver **out);

@@ -7,7 +7,8 @@
  * elements. Both are valid during the call. An error ends the walk. */
 typedef enum err s3_xml_visit(void *context, struct bytes path, struct bytes text);
 
-/* ERR_MALFORMED: the document is incomplete, invalid, has a DTD, or exceeds the limits on paths and texts. Or visit()'s error. */
+/* Calls visit() for each element, and returns its first error. Returns ERR_MALFORMED if the
+ * document is incomplete, is invalid, has a DTD, or exceeds the limits on paths and texts. */
 enum err s3_xml_walk(struct bytes document, s3_xml_visit *visit, void *context);
 
 /* Copies the text of the first element at `path`, with a final NUL. Leaves `out` empty if the document has no such element before
