@@ -51,7 +51,7 @@ enum err outbound_learn(struct outbound *o, const struct metadata_response *m)
         return fail(ERR_MALFORMED, "the cluster reports %d brokers; at most %d are supported",
                     m->brokers.len, OUTBOUND_BROKERS_MAX);
     }
-    if (m->brokers.len <= 0) { /* a broker that is starting knows none */
+    if (m->brokers.len <= 0) { /* a broker that is starting knows no brokers yet */
         return OK;
     }
     struct outbound_broker *brokers = mem_zalloc((size_t)m->brokers.len, sizeof(*brokers));

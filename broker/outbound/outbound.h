@@ -32,7 +32,8 @@ struct outbound_connection;
 struct outbound_options {
     struct bytes bootstrap;  /* "host:port,host:port" */
     struct bytes properties; /* see broker/outbound/outbound_settings.h; may be empty */
-    /* A broker of another cluster gets no call. If this is empty, the first cluster that responds is the expected one. */
+    /* The expected cluster id. Calls are never sent to a broker with another id. If this is empty,
+     * the id of the first cluster that responds is used. */
     struct bytes cluster_id;
     struct bytes client_id; /* used unless the properties set client.id */
 };
@@ -83,7 +84,8 @@ struct outbound_call {
     int32_t correlation_id;
 };
 
-/* Connects to nothing yet. ERR_USAGE: as outbound_settings_check(), or an invalid address. ERR_NOMEM. */
+/* Creates a client without connecting. Returns ERR_USAGE for an invalid address or for properties
+ * that outbound_settings_check() rejects. Can also fail with ERR_NOMEM. */
 enum err outbound_new(struct core *c, const struct outbound_options *options,
                       struct outbound **out);
 /* Cancels all calls and closes all connections. `o` may be NULL. At shutdown, call it no later than the release() hook. */
@@ -95,14 +97,16 @@ void outbound_start(struct outbound *o, int32_t broker, struct outbound_call *ca
 /* Cancels the call, so that done() is not called. Its response is discarded. Does nothing if the call is zeroed or has ended. */
 void outbound_cancel(struct outbound_call *call);
 bool outbound_is_pending(const struct outbound_call *call);
-/* The next call to any broker on channel 0 goes to the next address. For a caller that suspects stale answers. Does nothing while such a
- * call is pending. Not inside done(). */
+/* Makes the next OUTBOUND_ANY_BROKER call on channel 0 use the next address, for a caller that
+ * suspects stale responses. Does nothing while such a call is pending. Do not call it inside
+ * done(). */
 void outbound_try_another_broker(struct outbound *o);
 
 /* The expected cluster id. Empty until the first call has succeeded, if the options had none. Valid as long as the client. */
 struct bytes outbound_cluster_id(const struct outbound *o);
 
-/* Checks the syntax of outbound_options.bootstrap. ERR_USAGE. Any thread. */
+/* Checks the syntax of outbound_options.bootstrap, and returns ERR_USAGE if it is invalid. Any
+ * thread may call it. */
 enum err outbound_check_bootstrap(struct bytes bootstrap);
 
 /* The free() hook for broker/node_modules.c. It comes after the hooks that free clients. */

@@ -19,13 +19,13 @@ enum {
     BACKOFF_DOUBLINGS = 5,
     /* Repeated wrong passwords lock accounts and fill the other cluster's log. */
     BACKOFF_REJECTED_US = 2000 * US_PER_MS,
-    IDLE_US = 300 * 1000 * US_PER_MS, /* Kafka closes an idle connection after twice that */
+    IDLE_US = 300 * 1000 * US_PER_MS, /* Kafka closes an idle connection after twice this time */
     RENEW_PERCENT = 80,
     RENEW_MIN_US = 1100 * US_PER_MS, /* Kafka refuses more than one renewal per second */
     KNOWN_BROKERS_TRIED = 8,
     OWN_ARENA_BYTES = 2 << 20,
     OUTPUT_BYTES_MAX = 64 << 20,
-    METADATA_VERSION_MIN = 4, /* can forbid the creation of topics */
+    METADATA_VERSION_MIN = 4, /* the first version that can forbid automatic topic creation */
 };
 
 static struct core *core_of(const struct outbound_connection *conn)
@@ -259,7 +259,8 @@ static void take_transport(struct outbound_connection *conn, const struct outbou
     }
     conn->state = OUTBOUND_GREETING;
     conn->id = ++conn->client->last_connection_id;
-    conn->versions[API_API_VERSIONS] = (struct outbound_versions){0, 0}; /* every broker has it */
+    /* Every broker supports version 0 of ApiVersions. */
+    conn->versions[API_API_VERSIONS] = (struct outbound_versions){0, 0};
     greet_with(conn, own_call(conn, API_API_VERSIONS, versions_listed));
 }
 
@@ -351,7 +352,8 @@ static bool must_renew(const struct outbound_connection *conn)
            !list_empty(&conn->waiting) && !is_awaiting_response(conn);
 }
 
-/* Asks for WRITABLE also to get another turn for work that the socket does not announce. */
+/* Updates the events that the poller watches. WRITABLE is also requested to get another callback
+ * for work that no socket event would announce. */
 static enum err watch(struct outbound_connection *conn)
 {
     bool has_work = conn->output.len > 0 || transport_has_unsent(&conn->transport) ||
@@ -375,7 +377,8 @@ static uint64_t deadline_us(const struct outbound_connection *conn)
         return list_empty(&conn->waiting) ? o->core->now_us + IDLE_US : conn->retry_us;
     }
     if (conn->state == OUTBOUND_LOOKING_UP) {
-        return o->core->now_us + IDLE_US; /* the other connection has the timeouts */
+        /* The connection that does the lookup enforces the timeouts. */
+        return o->core->now_us + IDLE_US;
     }
     if (conn->state != OUTBOUND_READY) {
         return conn->progress_us + o->setup_timeout_us;

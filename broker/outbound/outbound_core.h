@@ -12,7 +12,7 @@ struct outbound_job {
     void (*run)(struct outbound_job *job); /* on a helper thread; may block */
     void (*done)(struct outbound_job *job);
     void (*release)(struct outbound_job *job); /* frees an abandoned job, also at shutdown */
-    bool is_long; /* it may take minutes, so it runs apart from logins and at a low priority */
+    bool is_long; /* the job may take minutes, so it runs apart from logins and at a low priority */
 
     /* Private from here on. */
     struct core_job job;
@@ -26,15 +26,17 @@ struct outbound_garbage {
     void *memory;
 };
 
-/* Prepares the core for the other functions. outbound_new() calls it. ERR_NOMEM, or an error of starting threads. */
+/* Prepares the core for the other functions. outbound_new() calls it. Fails with ERR_NOMEM, or if
+ * threads cannot be started. */
 enum err outbound_core_open(struct core *c);
-/* False while too many jobs wait, as they do if all helper threads hang. */
+/* Returns false while too many jobs wait, as they do if all helper threads hang. */
 bool outbound_has_room(const struct core *c);
 
 void outbound_job_submit(struct core *c, struct outbound_job *job);
 /* Calls release() instead of done(): at once if the job is not running, and otherwise when it returns. */
 void outbound_job_abandon(struct outbound_job *job);
-/* For run(), which should then return soon: a shutdown waits for it. */
+/* Call it from run(). If it returns true, run() should return soon, because a shutdown waits for
+ * the job. */
 bool outbound_job_is_abandoned(const struct outbound_job *job);
 
 /* Calls mem_free(memory) after the current events. `g` lies in that memory. */

@@ -33,7 +33,7 @@ struct outbound {
     char cluster_id[OUTBOUND_CLUSTER_ID_BYTES];
     struct env_endpoint bootstrap[OUTBOUND_BOOTSTRAP_MAX];
     uint32_t bootstrap_count;
-    struct outbound_broker *brokers; /* of the latest Metadata response */
+    struct outbound_broker *brokers; /* the brokers of the latest Metadata response */
     uint32_t broker_count;
     struct list connections;
     uint64_t last_connection_id;
@@ -63,7 +63,7 @@ struct outbound_connection {
 
     struct env_endpoint at;
     struct outbound_dial *dial;
-    uint32_t failures; /* since the last response to a caller */
+    uint32_t failures; /* failures since the last response to a caller */
     uint64_t retry_us; /* when the backoff ends */
     uint64_t renew_us; /* when the SASL session is due for renewal */
     /* For OUTBOUND_ANY_BROKER: the address to try, how many failed in this round, and the most telling of their errors. */
@@ -86,9 +86,9 @@ struct outbound_connection {
     /* Valid while the connection is open. */
     uint64_t id;
     struct transport transport;
-    uint32_t interest; /* 0: not polled */
+    uint32_t interest; /* 0 if not polled */
     struct outbound_versions {
-        int16_t first, last; /* last < first: none */
+        int16_t first, last; /* last < first if no version is supported */
     } versions[OUTBOUND_API_KEYS];
     struct buf output;
     size_t output_sent;
@@ -98,7 +98,7 @@ struct outbound_connection {
     size_t progress_bytes;                  /* received since progress_us */
     uint8_t head[OUTBOUND_HEAD_BYTES];
     size_t head_len, frame_len, frame_got;
-    uint8_t *frame; /* in the first sent call's memory; NULL: the response is discarded */
+    uint8_t *frame; /* in the first sent call's memory; NULL if the response is discarded */
 };
 
 static inline struct outbound_call *outbound_first_call(const struct list *calls)
@@ -119,18 +119,19 @@ void outbound_call_move(struct outbound_call *call, struct list *to);
 void outbound_call_end(struct outbound_call *call, enum err e, const char *reason);
 /* outbound_start() without the limit on channels. */
 void outbound_enqueue(struct outbound *o, int32_t broker, struct outbound_call *call);
-/* NULL if the broker is unknown. */
+/* Returns NULL if the broker is unknown. */
 const struct env_endpoint *outbound_broker_address(const struct outbound *o, int32_t broker);
-/* Checks the cluster id and stores the brokers. ERR_EXISTS, ERR_MALFORMED, ERR_NOMEM. */
+/* Checks the cluster id and stores the brokers. Can fail with ERR_EXISTS, ERR_MALFORMED or
+ * ERR_NOMEM. */
 enum err outbound_learn(struct outbound *o, const struct metadata_response *m);
 
 /* ---- outbound_connection.c ---- */
 
-/* NULL if out of memory. */
+/* Returns NULL if out of memory. */
 struct outbound_connection *outbound_connection_new(struct outbound *o, int32_t broker,
                                                     uint8_t channel);
 void outbound_connection_free(struct outbound_connection *conn);
-/* A call was added to conn->waiting. Calls no done(). */
+/* Call after adding a call to conn->waiting. It never calls done() itself. */
 void outbound_connection_wake(struct outbound_connection *conn);
 
 /* ---- outbound_exchange.c: after an error, the connection must be closed ---- */

@@ -33,12 +33,14 @@ struct outbound_security {
     } files[OUTBOUND_FILE_COUNT];
 };
 
-/* Errors as outbound_settings_check(). Call outbound_security_deinit() in any case. */
+/* Parses the properties. Returns the same errors as outbound_settings_check(). Call
+ * outbound_security_deinit() in any case. */
 enum err outbound_security_read(struct outbound_security *s, struct bytes properties);
 void outbound_security_deinit(struct outbound_security *s);
-/* Sets *authorization to the Authorization header for a schema registry, or to null. ERR_USAGE, ERR_NOMEM. */
+/* Sets *authorization to the Authorization header for a schema registry, or to null. Can fail with
+ * ERR_USAGE or ERR_NOMEM. */
 enum err outbound_security_registry_login(struct outbound_security *s, struct bytes *authorization);
 
-/* Blocks. Errors as tls_client_new(). */
+/* Loads the TLS context; blocks. Returns the same errors as tls_client_new(). */
 enum err outbound_security_load_tls(const struct outbound_security *s, struct env *env,
                                     struct tls_context **out);

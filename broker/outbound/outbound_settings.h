@@ -15,13 +15,16 @@
 
 enum { OUTBOUND_PROPERTIES_BYTES_MAX = 512 << 10 };
 
-/* Checks everything that needs neither the network nor a key store's decryption. ERR_USAGE, ERR_NOMEM. */
+/* Checks everything that needs neither the network nor a key store's decryption. Can fail with
+ * ERR_USAGE or ERR_NOMEM. */
 enum err outbound_settings_check(struct bytes properties);
 
-/* Blocks. For commands. Sets *out to self-contained properties in `arena` that are equivalent to `properties`, and loads their key
- * stores once to check them. ERR_USAGE, ERR_NOMEM, or an error of reading a file. */
+/* Blocks. Meant for command-line tools. Sets *out to self-contained properties in `arena` that are
+ * equivalent to `properties`, and loads their key stores once to check them. Fails with ERR_USAGE,
+ * ERR_NOMEM, or an error of reading a file. */
 enum err outbound_settings_embed(struct env *env, struct arena *arena, struct bytes properties,
                                  struct bytes *out);
 
-/* Describes valid properties for people, without any secret: "SASL_SSL, SCRAM-SHA-512 as ann". BYTES_NULL if `arena` is exhausted. */
+/* Describes valid properties for people, without any secret: "SASL_SSL, SCRAM-SHA-512 as ann".
+ * Returns BYTES_NULL if `arena` is exhausted. */
 struct bytes outbound_settings_summary(struct arena *arena, struct bytes properties);
