@@ -26,7 +26,7 @@ struct core_partitions {
 
     struct maintenance maintenance;
     struct leader_updates *leader_updates; /* leader_updates.h */
-    struct reassigning *reassigning;       /* reassign.c */
+    struct reassigning *reassigning;       /* see reassignment_apply.c */
     struct takeover_watch *takeover_watch; /* takeover_watch.h */
     struct throttle_state *throttle_state; /* throttle.c; only on core 0 */
     struct remote_cache *remote_cache;     /* remote_cache.h */
@@ -38,6 +38,6 @@ struct core_partitions {
     struct list fetches_out;    /* reads of this core's logs that a fetch still holds */
     uint32_t produce_forwarded; /* clients' batches that wait for another node's response */
 
-    /* leadership.c */
+    /* The timers of leadership.c. */
     struct timer leadership_timer, named_leadership_timer, fenced_leadership_timer;
 };

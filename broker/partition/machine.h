@@ -69,7 +69,8 @@ int32_t machine_epoch(const struct machine *m);
 
 /* ---- for request routing ---- */
 
-/* Returns the state, which may still be loading. NULL if this replica is not the leader or the state could not be created. */
+/* Returns the state, which may still be loading. Returns NULL if this replica is not the leader or
+ * the state could not be created. */
 void *machine_state(const struct machine *m);
 /* True if the state is fully loaded and matches the log. Only then may requests and metrics read it. */
 bool machine_is_active(const struct machine *m);

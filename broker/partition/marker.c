@@ -74,8 +74,9 @@ static enum err append(struct partition *p, struct marker *m)
     return e;
 }
 
-/* A mirror has refused the transaction's batches, so it needs no marker, and the coordinator must not retry forever. An open transaction
- * with this producer id is the source's, unless the log has yet to become a mirror. */
+/* A mirror has refused the transaction's batches, so it needs no marker, and the coordinator must
+ * not retry forever. An open transaction with this producer id was copied from the source cluster,
+ * unless the log has yet to become a mirror. */
 static enum kafka_error answer_of_mirror(const struct partition *p, const struct marker *m)
 {
     enum mirror_mode mode = plog_mirror(p->log, NULL).mode;

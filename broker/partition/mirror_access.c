@@ -1,6 +1,7 @@
 /* broker/partition/mirror_access.c: compares a partition's log with the mirror record in the image.
  *
- * Of the two, the one with the higher generation is right. Within a generation, a promotion in either counts.
+ * If they disagree, the higher generation wins. Within a generation, the mirror is promoted if
+ * either the log or the record says so.
  */
 #include "broker/partition/mirror_access.h"
 
@@ -48,7 +49,8 @@ int64_t mirror_promotion_due(const struct partition *p)
     if (log.mode == MIRROR_LOG_COPYING && mirror_is_orphan(p)) {
         return 0;
     }
-    if (record == NULL) { /* its link was deleted, unless the image is older than the mirror */
+    if (record == NULL) {
+        /* The topic's link was deleted, unless the image is older than the mirror. */
         return log.mode == MIRROR_LOG_COPYING && image_version(p->core->image) > log.generation
                    ? log.generation
                    : 0;

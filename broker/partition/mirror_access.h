@@ -16,7 +16,7 @@ enum mirror_access {
     "This topic is a read-only mirror of a topic in another cluster. Write to that cluster, or " \
     "make the topic writable with `weir link promote`."
 
-/* On the partition's core. */
+/* Returns whether local writes to the partition are allowed. Call it on the partition's core. */
 enum mirror_access mirror_access(const struct partition *p);
 /* The generation that the log of a topic with a mirror record must have. That is the record's epoch, unless a rebuild of the metadata
  * quorum has lost a later one that the log has. */

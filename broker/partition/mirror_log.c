@@ -13,7 +13,7 @@
 #include "storage/plog_raft.h"
 
 enum {
-    APPEND_BYTES_MAX = 1 << 20, /* unless one batch is larger */
+    APPEND_BYTES_MAX = 1 << 20, /* an append is larger only if a single batch is */
     /* A shorter run of batches before a gap is copied into a buffer, so that a compacted topic does not take two appends per batch. */
     RUN_BYTES_MIN = 16 << 10,
     PACKED_BYTES_MAX = 256 << 10,
@@ -261,7 +261,7 @@ enum err mirror_log_end(struct partition *p, int64_t generation)
     return replica_append_mirror(&p->replica, &m);
 }
 
-/* ---- logs that are no mirrors ---- */
+/* ---- logs that are not mirrors ---- */
 
 /* The start can only move to a committed offset, so the empty batches come first. */
 enum err partition_start_at(struct partition *p, int64_t offset)

@@ -22,20 +22,24 @@
 /* Makes the log a mirror that continues at its end. Does nothing if the log has this generation or a later one. */
 enum err mirror_log_begin(struct partition *p, int64_t generation);
 
-/* Appends batches of the source, which must be valid. Their offsets must rise, and may have gaps. The first must not
- * begin before the log's end. Takes what it has appended off *batches, also if it fails. ERR_USAGE: the log is not COPYING. */
+/* Appends batches of the source, which must be valid. Their offsets must rise, and may have gaps.
+ * The first must not begin before the log's end. Advances *batches past the appended batches, even
+ * after an error. Returns ERR_USAGE if the log is not COPYING. */
 enum err mirror_log_append(struct partition *p, struct bytes *batches);
 
-/* Moves the log's end up to `offset`, because the source has deleted the records before it. Open transactions are aborted, since
- * their markers may be among those records. Each abort takes one of the skipped offsets, so the newest transactions may stay open.
- * ERR_USAGE: the log is not COPYING. */
+/* Moves the log's end up to `offset`, because the source has deleted the records before it. Open
+ * transactions are aborted, since their markers may be among those records. Each abort takes one of
+ * the skipped offsets, so the newest transactions may stay open. Returns ERR_USAGE if the log is
+ * not COPYING. */
 enum err mirror_log_skip(struct partition *p, int64_t offset);
 
 /* Ends the copying, aborts the open transactions, forgets the source's producers and makes the log writable. Does nothing if the log
  * has a later generation, or this one is promoted already. */
 enum err mirror_log_end(struct partition *p, int64_t generation);
 
-/* For a log that is no mirror and has no records: makes `offset` its start and its end on all replicas. Returns OK when this replica's
- * start is there, and ERR_AGAIN if it must be called again after the observers' moved() hook. Refuse producers until then.
- * ERR_USAGE: the log ends after `offset`, or `offset` is above PARTITION_GAP_MAX. For the first epoch see replica_config.epoch_floor. */
+/* For a log that is not a mirror and has no records: makes `offset` its start and its end on all
+ * replicas. Returns OK when this replica's start is there, and ERR_AGAIN if it must be called again
+ * after the observers' moved() hook. Refuse producers until then. Returns ERR_USAGE if the log ends
+ * after `offset`, or `offset` is above PARTITION_GAP_MAX. For the first epoch see
+ * replica_config.epoch_floor. */
 enum err partition_start_at(struct partition *p, int64_t offset);

@@ -85,7 +85,7 @@ void partition_log_moved(void *context, enum err e)
                  p->key.partition, err_name(e), p->acks_waiting.len + p->write_waiting.len);
     }
     appends_advance(p, e);
-    if (p->behind != 0) { /* show a replica that has caught up at once */
+    if (p->behind != 0) { /* report at once that a replica has caught up */
         (void)in_sync_check(p);
     }
     trims_advance(p, e);
@@ -146,8 +146,9 @@ void partition_role_changed(void *context)
         machine_role_changed(p->machine);
     }
     if (mirror_promotion_due(p) != 0) {
-        partition_notify_configured(
-            p); /* this replica's images may all have lacked the mirror record */
+        /* Notify the modules, because this replica may never have seen an image with the mirror
+         * record. */
+        partition_notify_configured(p);
     }
     observers_role_changed(p);
     appends_follow_lead(p);

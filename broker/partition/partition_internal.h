@@ -24,7 +24,8 @@ extern const struct replica_truncation_hooks partition_truncation_hooks;
 
 /* Records the replica's current leader for this node's Metadata responses. */
 void partition_publish_leader(struct partition *p, const struct image_topic *topic);
-/* Announces an unreplicated partition to the other nodes, because it has no role change that would. */
+/* Announces the leader of an unreplicated partition to the other nodes. Such a partition has no
+ * role change that would trigger the announcement. */
 void partition_announce_if_alone(const struct partition *p);
 /* Sets the leader epoch of an unreplicated partition. */
 void partition_set_own_epoch(struct partition *p, const struct image_topic *topic, int32_t epoch);

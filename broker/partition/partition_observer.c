@@ -44,7 +44,8 @@ static void announce(struct partition *p, enum event event)
     }
 }
 
-/* Returns the next observer for which the event is pending, and clears its mark. NULL if there is none. */
+/* Returns the next observer for which the event is pending, and clears its mark. Returns NULL if
+ * there is none. */
 static struct partition_observer *take(struct partition *p, enum event event)
 {
     for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {

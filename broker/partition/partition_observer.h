@@ -46,16 +46,19 @@ struct partition_hooks {
      * reported too. */
     bool (*prepare_truncation)(struct partition_observer *o);
     void (*truncated)(struct partition_observer *o);
-    /* An observer with OBSERVER_KNOWS_REMOTE_LOG has all of the next three; see remote_log.h. They must be cheap and change nothing.
-     * remote_log() returns false while the list is unknown. The other two are called only after it has returned true. */
+    /* An observer with OBSERVER_KNOWS_REMOTE_LOG must have the next three hooks; see remote_log.h.
+     * They must be cheap and change nothing. remote_log() returns false while the list is unknown.
+     * The other two are called only after it has returned true. */
     bool (*remote_log)(const struct partition_observer *o, struct remote_log *out);
     void (*remote_summary)(const struct partition_observer *o, size_t i,
                            struct remote_summary *out);
     /* Writes an object's key, of at most OBJECT_KEY_BYTES_MAX, and returns its length. A key is never used for two different contents. */
     size_t (*remote_key)(const struct partition_observer *o, size_t i, char *key);
-    /* That observer has these too. remote_retain() applies the topic's retention to both tiers, and returns the offset below which the
-     * local retention may delete. remote_trim() returns true if the log durably starts at `offset` or later. Otherwise it begins to
-     * move the start, and calls trims_advance() or trims_refuse() later. */
+    /* An observer with OBSERVER_KNOWS_REMOTE_LOG must have these two hooks too. remote_retain()
+     * applies the topic's retention to both tiers, and returns the offset below which the local
+     * retention may delete. remote_trim() returns true if the log durably starts at `offset` or
+     * later. Otherwise it begins to move the start, and calls trims_advance() or trims_refuse()
+     * later. */
     int64_t (*remote_retain)(struct partition_observer *o, const struct plog_retention *total,
                              const struct plog_retention *local);
     bool (*remote_trim)(struct partition_observer *o, int64_t offset);

@@ -73,7 +73,8 @@ static enum err copy_out(struct partition_read *r, const struct remote_index *in
         return fail(ERR_NOMEM, "out of memory for a remote read");
     }
     memcpy(r->copy, taken.at, taken.len);
-    remote_cache_charge(r->partition->core, taken.len / 2); /* copying is the cheaper half */
+    /* Copied bytes count half, because copying costs less than verifying. */
+    remote_cache_charge(r->partition->core, taken.len / 2);
     read->ranges[0] = (struct plog_range){.at = {r->copy, taken.len}};
     read->range_count = 1;
     read->bytes = taken.len;
@@ -203,7 +204,8 @@ static bool is_remote_offset(const struct partition *p, int64_t offset)
     return offset < plog_start(p->log) && partition_is_tiered(p);
 }
 
-/* The end of the last offsets that the result passes without records, or 0. */
+/* Returns the end of the last gap (offsets without records) in the read's result, or 0 if there is
+ * no gap. */
 static int64_t last_gap_end(const struct plog_read *read)
 {
     int64_t next = read->offset, end = 0;
@@ -264,7 +266,7 @@ static bool start_local(struct partition_read *r)
     return true;
 }
 
-/* True: finished. */
+/* Tries the read once. Returns true if the read has finished. */
 static bool attempt(struct partition_read *r)
 {
     struct plog_read *read = &r->read;

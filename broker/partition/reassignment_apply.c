@@ -41,7 +41,7 @@ struct reassigning {
     struct controller_call call;
     bool under_way;
     bool has_news;      /* there is more to report since the last request */
-    uint64_t warned_us; /* when warn_about_wait() last logged; 0: never */
+    uint64_t warned_us; /* when warn_about_wait() last logged, or 0 if never */
 };
 
 /* ---- reporting to the controller ---- */

@@ -104,7 +104,8 @@ static uint64_t run(struct core *c, struct core_chore *chore)
 {
     struct remote_cache *cache = CONTAINER_OF(chore, struct remote_cache, chore);
 
-    /* Woken readers go first even if new requests have used up this turn, so that those cannot starve them. */
+    /* Woken readers go first even if new requests have used up the budget of this event loop
+     * iteration, so that new requests cannot starve them. */
     if (cache->woken_turn != c->stats.turns) {
         cache->woken_turn = cache->turn = c->stats.turns;
         cache->turn_bytes = 0;
@@ -152,7 +153,7 @@ void remote_cache_free(struct core *c)
     }
 }
 
-/* ---- placing pieces ---- */
+/* ---- choosing the byte range of a download ---- */
 
 static struct remote_piece *piece_at(const struct cached_object *o, uint32_t position,
                                      const struct remote_piece *other_than)
@@ -167,7 +168,8 @@ static struct remote_piece *piece_at(const struct cached_object *o, uint32_t pos
     return NULL;
 }
 
-/* Where a new piece of about `bytes` ends: before the next piece, and without leaving a small rest for one more request. */
+/* Returns the end position for a new piece of about `bytes`. The piece does not overlap the next
+ * piece, and leaves no small remainder that would need another request. */
 static uint32_t end_for(const struct cached_object *o, uint32_t from, size_t bytes)
 {
     uint32_t end = o->object.summary.data_bytes;
@@ -188,7 +190,7 @@ static uint32_t boundary_from(const struct remote_index *x, uint32_t position)
     return low == x->block_count ? x->summary.data_bytes : remote_index_block(x, low).position;
 }
 
-/* Leaves the piece without bytes if there is nothing for it to download. */
+/* Chooses the piece's byte range. The range is empty if there is nothing to download. */
 static void place(struct remote_piece *piece)
 {
     const struct cached_object *o = piece->object;
@@ -221,14 +223,16 @@ void pieces_place(struct remote_cache *cache, struct cached_object *o)
         place(piece);
         remote_waits_wake(cache->core, &piece->waits);
         if (piece->from == piece->to) {
-            piece_set_state(cache, piece, PIECE_READY); /* it keeps the index for its readers */
+            /* The empty piece keeps the object's index cached for its readers. */
+            piece_set_state(cache, piece, PIECE_READY);
         }
     }
 }
 
 /* ---- lookups ---- */
 
-/* The summary counts too: after a forced recovery, the list may give a key fewer offsets than its cached copy has. */
+/* Compares the summary as well as the key: after a forced recovery, the list of objects may give a
+ * key fewer offsets than its cached copy has. */
 static bool is_object(const struct map_link *link, const void *wanted)
 {
     const struct remote_object *a = &CONTAINER_OF(link, const struct cached_object, link)->object;
@@ -266,7 +270,7 @@ static size_t piece_bytes_max(const struct remote_cache *cache, size_t sharers)
     return MIN(MAX(bytes, (size_t)REMOTE_BLOCK_BYTES), (size_t)PIECE_BYTES_MAX);
 }
 
-/* A reader needs a piece that is not ready. */
+/* Called when a reader needs a piece that is not ready. */
 static enum err await(struct remote_cache *cache, struct remote_piece *piece, struct remote_wait *w)
 {
     if (piece->state == PIECE_FAILED && piece->is_wanted) {
@@ -393,7 +397,8 @@ enum err remote_cache_block(struct core *c, struct remote_lookup *l, struct remo
     if (remote_block_verify(l->index, l->block, *out) != OK) {
         l->piece = NULL;
         piece->is_wanted = true;
-        /* Readers of the blocks before it get their own download, which can succeed. */
+        /* Readers of the blocks before the corrupt block get their own download, which can
+         * succeed. */
         piece->from = b.position;
         piece->to = b.end_position;
         download_failed(c->partitions.remote_cache, piece, ERR_CORRUPT, err_reason());

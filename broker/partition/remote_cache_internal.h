@@ -11,7 +11,7 @@ struct cached_object {
     uint64_t used_us;
     struct remote_object object; /* the key follows this struct */
     struct list pieces;
-    uint8_t *index_bytes; /* NULL until it is downloaded */
+    uint8_t *index_bytes; /* NULL until the object's index is downloaded */
     struct remote_index index;
     bool is_index_loading;
 };
@@ -23,8 +23,9 @@ struct remote_piece {
     struct list_link in_object, in_state;
     enum piece_state state;
 
-    /* Its bytes in the object. They are moved to block boundaries when the index is known. Until then, a
-     * reader's miss has only `offset` and `wanted_bytes`. A piece of no bytes stands for the index alone. */
+    /* The piece's byte range in the object. The range is aligned to block boundaries when the index
+     * is known. Until then, a reader's miss has only `offset` and `wanted_bytes`. A piece of no
+     * bytes stands for the index alone. */
     uint32_t from, to;
     bool is_by_offset;
     int64_t offset;
@@ -36,25 +37,29 @@ struct remote_piece {
     /* the size of this piece plus the earlier pieces that were read in sequence */
     uint64_t run_bytes;
     uint64_t used_us; /* the time of the last lookup or change of state */
-    bool is_wanted;   /* a reader has missed it, and has not had any of it yet */
+    bool is_wanted;   /* a reader had a cache miss on this piece, and has not read from it yet */
     bool is_served, is_finished;
     int corrupt_count;
     struct list waits;
-    struct object_request request; /* while it loads: of the index, or else of its bytes */
+    /* The running download, of the object's index or of the piece's bytes. */
+    struct object_request request;
 };
 
 struct remote_cache {
     struct core *core;
     struct map objects;
-    struct list objects_by_use;            /* least recently used first */
-    struct list pieces[PIECE_STATE_COUNT]; /* the queue in order; the others oldest first */
-    size_t bytes, index_bytes;             /* all memory, and the part that is not for pieces */
-    struct list queue_waits;               /* readers that found the queue full */
+    struct list objects_by_use; /* least recently used first */
+    /* The pieces by state; queued pieces are in download order, the others oldest first. */
+    struct list pieces[PIECE_STATE_COUNT];
+    size_t bytes, index_bytes; /* all memory, and the part that is not for pieces */
+    struct list queue_waits;   /* readers that found the queue full */
     struct list woken;
-    struct list searches; /* remote_search.c, with the next */
+    struct list searches; /* this field and the next belong to remote_search.c */
     struct env_lane *search_lane;
-    bool is_blocked;           /* a reader's download waits for memory or for the quota */
-    uint64_t turn, woken_turn; /* in which turn_bytes was counted, and readers were last woken */
+    bool is_blocked; /* a reader's download waits for memory or for the quota */
+    /* The event loop iterations in which turn_bytes was counted and in which readers were last
+     * woken. */
+    uint64_t turn, woken_turn;
     uint64_t expired_us, warned_us;
     size_t turn_bytes;
     struct core_chore chore;
@@ -72,9 +77,10 @@ static inline struct remote_piece *piece_in_object(struct list_link *link)
 
 /* -- remote_cache.c -- */
 
-/* NULL: out of memory. */
+/* Returns the core's cache, creating it on first use. Returns NULL if out of memory. */
 struct remote_cache *remote_cache_of(struct core *c);
-/* The object's index has arrived: places its pieces, and wakes their readers. */
+/* Call when the object's index has arrived. Sets the byte ranges of the object's pieces, and wakes
+ * their readers. */
 void pieces_place(struct remote_cache *cache, struct cached_object *o);
 
 /* -- remote_download.c -- */
@@ -93,7 +99,7 @@ size_t cache_bytes_max(const struct remote_cache *cache);
 /* Adds to the cache's memory, or subtracts from it. */
 void cache_account(struct remote_cache *cache, ptrdiff_t bytes, bool is_index);
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct cached_object *cached_object_new(struct remote_cache *cache,
                                         const struct remote_object *object, uint64_t hash);
 struct remote_piece *piece_new(struct remote_cache *cache, struct cached_object *o);
@@ -102,7 +108,7 @@ void piece_set_state(struct remote_cache *cache, struct remote_piece *piece,
 /* Returns false if out of memory. */
 bool piece_allocate(struct remote_cache *cache, struct remote_piece *piece, size_t bytes);
 void piece_release_bytes(struct remote_cache *cache, struct remote_piece *piece);
-/* Wakes its readers. It must not be loading. */
+/* Frees the piece and wakes its readers. The piece must not be downloading. */
 void piece_free(struct remote_cache *cache, struct remote_piece *piece);
 
 /* How the memory is used, for planning read-ahead. */

@@ -14,7 +14,8 @@
 enum {
     DOWNLOADS_MAX = 32,
     CORRUPT_TRIES_MAX = 3, /* the network may have damaged the bytes */
-    RETRY_US = 50 * 1000,  /* while there is no room, because a piece's protection ends with time */
+    /* Retry interval while the cache is full; protected pieces become evictable over time. */
+    RETRY_US = 50 * 1000,
     WARN_US = 10 * 1000 * 1000,
     NS_PER_US = 1000,
 };
@@ -66,7 +67,7 @@ void download_failed(struct remote_cache *cache, struct remote_piece *piece, enu
                  "key=%.*s error=%s reason=\"%s\"", BYTES_ARG(piece->object->object.key),
                  err_name(e), why);
     }
-    if (why != piece->request.why) { /* for remote_cache_failure() */
+    if (why != piece->request.why) { /* keep the reason for remote_cache_failure() */
         piece->request.err = e;
         (void)snprintf(piece->request.why, sizeof(piece->request.why), "%s", why);
     }

@@ -17,7 +17,8 @@ static const struct partition_observer *lister_of(const struct partition *p)
     return o;
 }
 
-/* The setting alone is not enough: older releases stored it without acting on it, and such a topic has no folder. */
+/* The setting alone is not enough: older releases stored it without acting on it, and such a topic
+ * has no folder in the object store. */
 static bool may_have_objects(const struct partition *p)
 {
     const struct image *image = p->core->image;
@@ -154,7 +155,7 @@ static size_t with_batches_before(const struct partition *p, size_t end)
     return end;
 }
 
-/* An object without batches has the epoch of the last object before it that has some. */
+/* An object without batches has the epoch of the last object before it that has batches. */
 static bool is_after_epoch(const struct partition *p, size_t object, int32_t epoch)
 {
     size_t last = with_batches_before(p, object + 1);

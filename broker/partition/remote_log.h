@@ -18,8 +18,9 @@ struct remote_read_failure {
     int64_t base, end; /* the object's offsets; `end` is 0 if there is no object */
     int64_t offset;
     uint64_t since_us, last_us;
-    bool
-        is_missing; /* the store works and does not have it; only another missing object replaces it */
+    /* The object store responds, but lacks the object; only another missing object overwrites this
+     * failure. */
+    bool is_missing;
     char text[REMOTE_READ_FAILURE_BYTES];
 };
 
@@ -29,26 +30,30 @@ struct remote_log {
     int64_t start; /* the log start across both tiers; it may lie inside the first object */
     int64_t end;   /* the end offset of the last object, if there is one */
     size_t object_count;
-    struct remote_read_failure *failure; /* the observer's, for readers to update; may be NULL */
+    /* Owned by the observer and updated by readers; may be NULL. */
+    struct remote_read_failure *failure;
 };
 
 bool partition_is_tiered(const struct partition *p);
 /* Returns false if the remote log is unknown. A partition that is not tiered has no objects, and starts at its local start. */
 bool partition_remote_log(const struct partition *p, struct remote_log *out);
-/* Like partition_remote_log(), for a reader. ERR_AGAIN: the list is not loaded, and `w` waits unless it is NULL. ERR_CLOSED: the
- * partition is deleted. ERR_NOMEM. */
+/* Like partition_remote_log(), for a reader that can wait. Returns ERR_AGAIN if the list of objects
+ * is not loaded; `w` then waits unless it is NULL. Returns ERR_CLOSED if the partition is deleted.
+ * Can also fail with ERR_NOMEM. */
 enum err partition_remote_await(struct partition *p, struct remote_wait *w, struct remote_log *out);
-/* i < object_count. */
+/* Returns the summary of object `i`, which must be below object_count. */
 struct remote_summary partition_remote_summary(const struct partition *p, size_t i);
 /* Like partition_remote_summary(), and also writes the object's key into `key`, which must have room for OBJECT_KEY_BYTES_MAX. */
 struct remote_object partition_remote_object(const struct partition *p, size_t i, char *key);
 /* Returns the first object that ends after `offset`, or object_count if there is none. */
 size_t partition_remote_find(const struct partition *p, const struct remote_log *log,
                              int64_t offset);
-/* Finds the object that has `offset`, which is from log->start up to the local start. ERR_IO if there is none. */
+/* Finds the object that contains `offset`, which must lie between log->start and the local log
+ * start. Returns ERR_IO if there is no such object. */
 enum err partition_remote_locate(const struct partition *p, const struct remote_log *log,
                                  int64_t offset, size_t *out);
-/* For partition_epoch_end(), if the epoch ends before the local log. Leaves *found_epoch as it is if it also ends before the log. */
+/* Implements partition_epoch_end() for an epoch that ends before the local log. Leaves *found_epoch
+ * unchanged if the epoch also ends before the remote log. */
 void partition_remote_epoch_end(const struct partition *p, const struct remote_log *log,
                                 int32_t epoch, int32_t *found_epoch, int64_t *end_offset);
 /* Like plog_time_bounds() for an offset below the local start, but only as precise as the objects' summaries. */

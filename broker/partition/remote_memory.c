@@ -11,13 +11,17 @@
 
 enum {
     NODE_BYTES_MAX = 256 << 20,
-    CORE_BYTES_MIN = 48 << 20, /* of that cap: one reader's whole read-ahead window */
-    PIECES_MAX = 1024,        /* that have memory; a smaller one counts as this part of the cache */
-    INDEX_PART = 8,           /* of the cache that unused indexes may keep */
+    /* The least that a core gets of the node's cache limit: one reader's whole read-ahead
+     * window. */
+    CORE_BYTES_MIN = 48 << 20,
+    /* The most pieces that hold memory; each piece is charged at least 1/1024 of the cache. */
+    PIECES_MAX = 1024,
+    INDEX_PART = 8,           /* unused indexes may keep 1/8 of the cache */
     ARRIVING_US = 100 * 1000, /* a woken reader is expected within this time */
     PROTECTED_US = 1000 * 1000,
     FAILED_US = 500 * 1000,
-    ABANDONED_US = 3 * 1000 * 1000, /* in the queue, without a lookup or a waiting reader */
+    /* A queued piece is dropped after this long without a lookup or a waiting reader. */
+    ABANDONED_US = 3 * 1000 * 1000,
     STALE_US = 5 * 1000 * 1000,
     UNUSED_US = 10 * 1000 * 1000,
 };
@@ -100,7 +104,7 @@ void piece_set_state(struct remote_cache *cache, struct remote_piece *piece, enu
     list_remove(&cache->pieces[piece->state], &piece->in_state);
     piece->state = state;
     piece->used_us = cache->core->now_us;
-    if (state == PIECE_QUEUED) { /* it has waited for its turn once */
+    if (state == PIECE_QUEUED) { /* a retried piece has already waited for its turn once */
         list_add_first(&cache->pieces[state], &piece->in_state);
     } else {
         list_add_last(&cache->pieces[state], &piece->in_state);
@@ -149,7 +153,7 @@ static uint64_t idle_us(const struct remote_cache *cache, const struct remote_pi
     return cache->core->now_us - piece->used_us;
 }
 
-/* Of a piece that is ready. */
+/* How much a downloaded piece is still needed, which decides whether it may be evicted. */
 enum piece_use { USE_SPENT, USE_EXPECTED, USE_PROTECTED };
 
 static enum piece_use use_of(const struct remote_cache *cache, const struct remote_piece *piece)
@@ -205,7 +209,8 @@ static bool evict_index(struct remote_cache *cache, const struct cached_object *
     return false;
 }
 
-/* Chooses a piece for a miss to evict when none is spent, or NULL if it is better to wait. */
+/* Chooses a piece to evict for a cache miss when no piece is USE_SPENT. Returns NULL if it is
+ * better to wait. */
 static struct remote_piece *expected_victim(const struct remote_cache *cache)
 {
     struct remote_piece *oldest = NULL;

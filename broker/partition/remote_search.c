@@ -15,10 +15,10 @@
 enum { CHECK_US = 250 * 1000 };
 
 enum stage {
-    STAGE_AWAIT,   /* only until the remote log is known */
-    STAGE_LOCAL,   /* plog_find_start() */
-    STAGE_MEASURE, /* the largest timestamp of the objects */
-    STAGE_REMOTE,  /* the first record of the objects that reaches `target` */
+    STAGE_AWAIT,   /* only waits until the list of objects is known */
+    STAGE_LOCAL,   /* searches the local log with plog_find_start() */
+    STAGE_MEASURE, /* finds the largest timestamp in the objects */
+    STAGE_REMOTE,  /* finds the first remote record whose timestamp reaches `target` */
     STAGE_DONE,
 };
 
@@ -34,10 +34,10 @@ struct search {
 
     int64_t cursor, target;
     struct plog_find local;
-    int64_t local_start; /* when the local search began */
+    int64_t local_start; /* the local log start offset when the local search began */
 
     struct core_job job;
-    struct batch_search batch; /* the job's; it points into `copy` */
+    struct batch_search batch; /* used by the helper thread's job; points into `copy` */
     uint8_t *copy;
     int32_t batch_epoch;
     enum err job_err;
@@ -284,7 +284,7 @@ static enum err search_remote(struct search *s, const struct remote_log *log)
 
 /* ---- the stages ---- */
 
-/* ERR_AGAIN: it waits. */
+/* Runs the current stage of the search. Returns ERR_AGAIN if the search must wait. */
 static enum err step(struct search *s)
 {
     struct remote_log log;

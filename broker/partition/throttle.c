@@ -25,8 +25,8 @@ enum {
 
 /* A token bucket. It accumulates at most LOOK_US worth of its rate. */
 struct bucket {
-    int64_t rate; /* bytes per second; INT64_MAX: unlimited */
-    double left;  /* bytes; negative: debt */
+    int64_t rate; /* bytes per second; INT64_MAX means unlimited */
+    double left;  /* bytes; negative means debt */
     uint64_t refilled_us;
 };
 

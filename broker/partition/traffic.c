@@ -7,7 +7,7 @@
 #include "base/mem.h"
 
 struct kept {
-    struct map_link link; /* core->partitions.departed_traffic */
+    struct map_link link; /* in core->partitions.departed_traffic */
     struct uuid topic_id;
     struct traffic traffic;
 };
