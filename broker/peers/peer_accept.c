@@ -76,7 +76,7 @@ static void ended(struct peer_link *l, const char *why)
         list_remove(&c->peers->inbound, &g->here_link);
     }
     if (c->node->closing) {
-        return; /* no more messages can be sent; peer_inbound_free_all() frees it */
+        return; /* no more messages can be sent; peer_inbound_free_all() frees the connection */
     }
     /* A declined connection offer (peer_offer.c) is not logged, because a controller declines them until it knows this broker. */
     if ((g->offer == NULL || g->id != 0) &&
@@ -343,7 +343,8 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
-        /* A copy with a rebuilt quorum also dials the original's nodes, and must not make them discard their metadata. */
+        /* A copy of a cluster with a rebuilt quorum also dials the original cluster's nodes, and
+         * must not make them discard their metadata. */
         if (zero->node->is_restoring && is_genuine && peer_identity_is_proven(&h, theirs)) {
             peers_report_refusal(p, theirs, NULL);
         }
@@ -465,7 +466,7 @@ void peer_inbound_free_all(struct peers *p)
 
     while ((link = list_take_first(&p->inbound_allocated)) != NULL) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, made_link);
-        if (g->link.state != PEER_LINK_CLOSED) { /* it was in transit to another core */
+        if (g->link.state != PEER_LINK_CLOSED) { /* the connection was in transit to another core */
             transport_close(&g->link.transport);
         }
         mem_free(g);

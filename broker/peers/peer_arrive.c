@@ -79,7 +79,8 @@ static void deliver_on_core(struct core *on, struct message *m)
     mailbox_send(on, load->arrival.home, m);
 }
 
-/* Returns the frame in a heap buffer that other cores can read, copying it if necessary. NULL: out of memory. */
+/* Returns the frame in a heap buffer that other cores can read, copying it if necessary. Returns
+ * NULL if out of memory. */
 static struct peer_load *to_lend(struct core *c, const struct peer_arrival *a,
                                  struct peer_load *load)
 {

@@ -39,7 +39,7 @@ enum peer_hello_flag {
 
 /* Where the sender's data comes from, and what it knows about the receiver's; see peer_identity.h. Zero means unknown. */
 struct peer_lineage {
-    struct uuid identity; /* of the sender's cluster */
+    struct uuid identity; /* the random identity of the sender's cluster */
     uint32_t start, step; /* the sender's current position in its history (peer_history.h) */
     struct history_mark previous;     /* the last mark of the sender's previous run */
     struct uuid registered_directory; /* the receiver's directory id in the sender's metadata */

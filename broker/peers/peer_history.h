@@ -17,7 +17,7 @@ enum { HISTORY_MARK_BYTES = 16, HISTORY_RUNS_MAX = 128, HISTORY_SIGHTINGS_MAX = 
 struct history_mark {
     uint64_t incarnation; /* random id of the run's process */
     uint32_t start;       /* number of the run: node.starts */
-    uint32_t step;        /* from 1; 0 if nothing of the run is saved */
+    uint32_t step;        /* counts from 1; is 0 if no step of the run is saved */
 };
 
 /* The last mark at which another node's directory was seen. */
@@ -36,7 +36,7 @@ struct history_sightings {
 struct history_runs {
     uint32_t known_from; /* runs with a lower number are forgotten */
     int count;
-    struct history_mark at[HISTORY_RUNS_MAX]; /* the last mark of each, oldest first */
+    struct history_mark at[HISTORY_RUNS_MAX]; /* the last mark of each run, oldest first */
 };
 
 /* This node's history (node.history). The runs and sightings are constant while the cores run. */
@@ -59,7 +59,8 @@ void history_runs_add(struct history_runs *runs, struct history_mark last);
 /* True if the runs prove that the directory never reached `mark`. */
 bool history_runs_lack(const struct history_runs *runs, struct history_mark mark);
 
-/* Returns the sighting of this directory, or the node's newest one if `directory` is NULL. NULL if there is none. */
+/* Returns the sighting of this directory, or the node's newest one if `directory` is NULL. Returns
+ * NULL if there is none. */
 const struct history_sighting *history_sighting_find(const struct history_sightings *all,
                                                      int32_t node, const struct uuid *directory);
 /* Stores the sighting if its mark is saved and later than the known one, and then returns true. A full table drops its oldest entry. */

@@ -89,7 +89,7 @@ void peer_load_free(struct core *c, struct peer_load *load)
     }
 }
 
-/* Sets the link's incomplete frame. NULL: it has none any more. */
+/* Sets the link's partly received frame. A NULL `load` clears it. */
 static void arriving_set(struct peer_link *l, struct peer_load *load)
 {
     if (l->channel == PEER_BULK) {

@@ -78,7 +78,7 @@ struct peer_link {
     size_t frame_bytes_max; /* the largest frame that the other node accepts; 0 until known */
     /* Highest feature level that the other node supports; valid while the link is open. */
     uint32_t feature_level;
-    struct uuid identity; /* of the other node's cluster, from its hello */
+    struct uuid identity; /* the identity of the other node's cluster, from its hello */
 
     struct peer_input {
         uint32_t sequence;

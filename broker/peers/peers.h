@@ -159,9 +159,10 @@ uint64_t peers_lost_us(const struct core *c);
 
 /* ---- messages ---- */
 
-/* Copies the message into the channel's queue, which is sent at the end of the event loop iteration. A message to this node itself is
- * delivered asynchronously. On error the message is dropped. ERR_LIMIT: the channel is full or the message too large.
- * ERR_NOT_FOUND: the node's address is unknown. ERR_CLOSED: the node is unreachable. ERR_NOMEM. */
+/* Copies the message into the channel's queue, which is sent at the end of the event loop
+ * iteration. A message to this node itself is delivered asynchronously. On error the message is
+ * dropped. Returns ERR_LIMIT if the channel is full or the message too large, ERR_NOT_FOUND if the
+ * node's address is unknown, ERR_CLOSED if the node is unreachable, or ERR_NOMEM. */
 enum err peers_send(struct core *c, enum peer_channel channel, const struct peer_message *m);
 
 /* How much a core may send to a node. */

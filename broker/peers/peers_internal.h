@@ -79,17 +79,17 @@ struct peer_node {
     struct peer_line lines[PEER_CHANNELS];
     struct peer_node *data; /* the same node at its address from peers_know_data(), or NULL */
     bool is_data;
-    uint64_t incarnation; /* of the process that was last reached */
+    uint64_t incarnation; /* random id of the process that was last reached */
     struct uuid directory_id;
     struct peer_rival rival;
-    uint16_t core_count;  /* from its last hello */
+    uint16_t core_count;  /* from the node's last hello */
     uint16_t offer_cores; /* the node's core count if this node makes offers to it, otherwise 0 */
-    bool takes_catch_up;  /* its last hello allowed catch-up offers; only on core 0 */
+    bool takes_catch_up;  /* the node's last hello allowed catch-up offers; only on core 0 */
     int refusals;         /* failed attempts to open the control connection */
     bool alive, alive_reported; /* current liveness, and the value last reported to the handlers */
     struct peer_naming naming;
-    struct env_address
-        resolved; /* the last address found for its host name; empty before the first lookup */
+    /* The last address found for the node's host name; empty before the first lookup. */
+    struct env_address resolved;
     struct peer_log_limit lookup_log_limit;
     struct env_address dialled; /* the address that the control connection dialed */
 };
@@ -117,10 +117,11 @@ struct peer_inbound {
     struct message beat; /* carries a heartbeat through the cores before it is echoed */
     int beat_at;
     bool beating, leaving;
-    bool lacks_identities;    /* see peer_identity_is_lacking() */
-    uint8_t flags;            /* from the hello */
-    struct peer_offer *offer; /* the offer that it came from, owned by the home core; or NULL */
-    uint64_t admitted_us;     /* core->image_us at the last authorization check */
+    bool lacks_identities; /* see peer_identity_is_lacking() */
+    uint8_t flags;         /* from the hello */
+    /* The offer that the connection came from, owned by the home core; or NULL. */
+    struct peer_offer *offer;
+    uint64_t admitted_us; /* core->image_us at the last authorization check */
     struct caller caller;
     uint8_t principal[];
 };
@@ -160,7 +161,8 @@ struct peers {
 
 /* peers.c */
 struct peer_node *peers_find(const struct peers *p, int32_t node);
-/* Returns the message's destination: the node, or its `data` entry for messages with records. NULL if the node is unknown. */
+/* Returns the message's destination: the node, or its `data` entry for messages with records.
+ * Returns NULL if the node is unknown. */
 struct peer_node *peers_route(const struct peers *p, const struct peer_message *m);
 /* Returns this node's current hello. */
 struct peer_hello peers_hello(const struct peers *p);
