@@ -37,14 +37,14 @@ enum write_state {
 };
 
 struct dead_letter_write {
-    struct list_link link; /* share_core.dead_letter_writes */
+    struct list_link link; /* in share_core.dead_letter_writes */
     struct share_partition *sp;
     enum write_state state;
     struct letter_search search;
     struct letter_batch batch;
     bool has_expired; /* the batch has a letter for an expired record */
     struct broker_produce produce;
-    struct buf owner_text; /* empty: the group has no owner */
+    struct buf owner_text; /* empty if the group has no owner */
     struct caller owner;
     uint8_t topic[TOPIC_NAME_BYTES_MAX];
 };
@@ -343,7 +343,7 @@ void dead_letters_write(struct share_partition *sp)
     }
 }
 
-/* May free `w`. */
+/* Cancels the write if it is no longer allowed, which frees `w`. */
 static void recheck(const struct dead_letter_write *w)
 {
     struct share_partition *sp = w->sp;

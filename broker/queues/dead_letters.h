@@ -15,7 +15,7 @@ struct share_core;
 
 /* The dead-letter state of one share_partition. It starts out zeroed. */
 struct dead_letters {
-    struct dead_letter_write *write; /* NULL: no write is in progress */
+    struct dead_letter_write *write; /* NULL if no write is in progress */
     struct timer retry;
     int failures;             /* consecutive failed attempts */
     const char *problem;      /* why the last attempt failed, as a string literal; or NULL */

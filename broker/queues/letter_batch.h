@@ -13,15 +13,16 @@ struct letter_batch {
     struct share_partition *sp;
     struct share_reader reader;
     struct batch_builder letters;
-    int64_t offsets[LETTER_BATCH_MAX]; /* of the letters' records */
+    int64_t offsets[LETTER_BATCH_MAX]; /* the source offset of each dead letter */
     struct buf headers, bytes;         /* `bytes` is the finished batch, and empty until then */
 
-    /* From the dead-letter topic. */
+    /* Settings taken from the dead-letter topic. */
     /* whether the target is an SQS queue, and whether it has a de-duplication window */
     bool is_for_sqs, deduplicates;
     size_t bytes_max;
-    enum codec codec;        /* for a letter that fits only compressed */
-    size_t packed_bytes_max; /* such a letter's limit before compression; 0: no compression */
+    enum codec codec; /* used for a dead letter that fits only when compressed */
+    /* The largest dead letter that may be compressed to fit, or 0 if compression is not used. */
+    size_t packed_bytes_max;
 };
 
 void letter_batch_init(struct letter_batch *b, struct share_partition *sp);
@@ -31,5 +32,6 @@ void letter_batch_begin(struct letter_batch *b, const struct image_topic *target
 /* Adds the dead letter for one record. Returns ERR_LIMIT if the batch is full, with or without this letter. Returns ERR_AGAIN while the
  * record is read from disk, and calls share_partition_changed() afterwards. */
 enum err letter_batch_add(struct letter_batch *b, const struct share_span *span, int64_t offset);
-/* Fills `bytes`. Only `offsets` and letters.count stay valid besides. */
+/* Encodes the batch into `bytes`. Of the other fields, only `offsets` and letters.count stay
+ * valid. */
 enum err letter_batch_finish(struct letter_batch *b);

@@ -10,7 +10,8 @@
 
 enum {
     CLOCK_SKEW_MS = 60 * 1000,
-    WINDOW_MARGIN_MS = 3 * CLOCK_SKEW_MS, /* for the write itself, and for clocks that differ */
+    /* Allows for the duration of the write and for clock skew. */
+    WINDOW_MARGIN_MS = 3 * CLOCK_SKEW_MS,
     FETCH_BYTES = 256 << 10,
     RECORDS_BYTES_MAX = 128 << 20,
     CALL_US = 5 * US_PER_S,

@@ -10,10 +10,10 @@
 #include "schema/fetch.h"
 #include "schema/list_offsets.h"
 
-/* The caller zeroes it, and sets the first three fields. */
+/* One search. The caller zeroes the struct and sets the first three fields. */
 struct letter_search {
     struct share_partition *sp;
-    /* The queue has a letter for this offset of the source. */
+    /* Called for each source offset whose dead letter is already in the queue. */
     void (*found)(struct share_partition *sp, int64_t offset);
     /* Called once, never inside letter_search_start(). It may close and free the search. */
     void (*done)(struct letter_search *s, bool is_complete);

@@ -12,7 +12,7 @@ enum { BITS = 8, PAGE_BYTES = OFFSET_PAGE_OFFSETS / BITS };
 #define PAGE_NUMBER_MAX ((INT64_C(1) << 62) / OFFSET_PAGE_OFFSETS)
 
 struct page {
-    struct ordered_node node; /* `major` is its first offset */
+    struct ordered_node node; /* node.major is the page's first offset */
     struct list_link unsaved;
     int32_t count;
     bool is_stored;

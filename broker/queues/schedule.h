@@ -47,8 +47,8 @@ struct schedule_step {
 struct schedule {
     int64_t count;       /* records that were added and not taken */
     struct buf incoming; /* struct schedule_entry: new entries for the next step */
-    struct buf pages;    /* struct schedule_summary, by offset */
-    struct buf released; /* int64_t: offsets */
+    struct buf pages;    /* array of struct schedule_summary, by offset */
+    struct buf released; /* the released offsets, as int64_t */
     size_t taken;        /* how many offsets of `released` were taken */
     /* A pass scans the pages in order, and releases the entries that wake by `now_ms`. */
     bool is_passing;

@@ -10,7 +10,7 @@
 enum { SCHEDULE_PAGE_ENTRIES = 170 };
 
 struct schedule_entry {
-    uint64_t key_hash; /* 0: the record has no key */
+    uint64_t key_hash; /* 0 if the record has no key */
     int64_t offset, due_ms;
 };
 
@@ -25,7 +25,7 @@ struct schedule_file {
     char path[ENV_PATH_BYTES]; /* the file's name until it is unlinked */
     int file;                  /* -1 until the file is created */
     uint32_t slot_count, memory_slots;
-    struct buf free_slots; /* uint32_t */
+    struct buf free_slots; /* array of uint32_t slot numbers */
     struct schedule_page **memory;
 };
 

@@ -18,7 +18,7 @@
 enum { FENCES_BYTES_MAX = 1 << 30, FILTER_BYTES = 44, FILTER_BITS = 8 * FILTER_BYTES };
 
 struct fence {
-    uint64_t key_hash; /* of the page's first entry */
+    uint64_t key_hash; /* the key hash of the page's first entry */
     int64_t offset;
     uint32_t slot;
     uint8_t filter[FILTER_BYTES];

@@ -47,7 +47,7 @@ struct walk {
     int16_t isolated_count; /* delivery count of the records that isolate() chose, or 0 */
     struct share_span
         *fresh; /* the newest locked span, if it has new records and can be extended */
-    struct share_range ranges[RANGES_MAX]; /* acquired in the reader's current batch */
+    struct share_range ranges[RANGES_MAX]; /* the ranges acquired in the reader's current batch */
     size_t range_count;
 };
 
@@ -135,7 +135,7 @@ static void reply_add(struct walk *w, struct share_range range, const struct sha
     w->last_offset = range.last;
 }
 
-/* ---- pieces ---- */
+/* ---- pieces: consecutive offsets with the same decision ---- */
 
 /* Removes the offsets up to `last` from the source, and returns them as a span. Returns NULL if out of memory. */
 static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_hash)
@@ -158,7 +158,7 @@ static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_h
     return span;
 }
 
-/* Lets a receive take the next record of a key of which it has just taken one. */
+/* Lets an SQS receive that has just taken a record of this key take the key's next record too. */
 static void continue_run(struct walk *w, struct share_key *key)
 {
     share_key_open(key);
@@ -307,7 +307,7 @@ static void skip_to(struct walk *w, int64_t end)
     apply(w, end - 1, &(struct share_decision){.action = SHARE_SKIP});
 }
 
-/* ---- batches ---- */
+/* ---- walking over one batch ---- */
 
 /* Consecutive deliverable records without key ordering ("plain") form one piece. Every other record is its own piece. */
 static enum err walk_records(struct walk *w, int64_t end)
@@ -397,7 +397,7 @@ static enum err walk_batch(struct walk *w)
     return OK;
 }
 
-/* ---- sources ---- */
+/* ---- choosing the source of the next offsets ---- */
 
 /* A record that has failed several times may be crashing its consumers. As in Kafka, such records are delivered separately from
  * others. The number per response halves with each attempt, and in the last attempt each record is delivered alone. Returns false if
@@ -548,8 +548,9 @@ static enum err walk(struct walk *w)
     return (e == ERR_NOT_FOUND || e == ERR_AGAIN) && w->rebuilt != OK ? w->rebuilt : e;
 }
 
-/* An empty response means an empty queue, so a receive waits for the index. It also waits for dead letters: its client may look for
- * them at once, and each may block the next record of a key. */
+/* An SQS client takes an empty response to mean an empty queue, so a receive waits for the index. A
+ * receive also waits for pending dead letters: the client may look for them at once, and each may
+ * block the next record of a key. */
 static bool must_wait(struct share_partition *sp, const struct share_part *part)
 {
     if (part->attempt.record_count == 0 && dead_letters_are_moving(sp)) {
@@ -603,7 +604,8 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
         plan_receive(&w, &call->receive);
     }
     if (w.room <= 0 || !share_may_work(sp)) {
-        /* An empty response means an empty queue, so a receive waits for the save or the new leader. */
+        /* An SQS client takes an empty response to mean an empty queue, so a receive waits until
+         * the state is saved or a new leader takes over. */
         part->attempt.is_busy = w.hiding.is_receipt && w.room > 0;
         return;
     }

@@ -51,7 +51,7 @@ struct share_summary {
     int32_t state_epoch, leader_epoch;
     int64_t
         start_offset; /* lowest unfinished offset, or -1 if the first fetch will choose the start */
-    int64_t lag;      /* unfinished records that are due; -1: not known */
+    int64_t lag;      /* number of unfinished records that are due, or -1 if unknown */
     struct share_depth depth;
 };
 
@@ -62,8 +62,9 @@ enum { SHARE_ADVICE_BYTES = 640, SHARE_OWNER_BYTES = 256 };
 struct share_status {
     enum queue_stop stop;
     char advice[SHARE_ADVICE_BYTES];
-    char owner[SHARE_OWNER_BYTES];    /* the principal of the group's owner */
-    char consumer[SHARE_OWNER_BYTES]; /* as stored (broker/queues/share_rights.h) */
+    char owner[SHARE_OWNER_BYTES]; /* the principal of the group's owner */
+    /* The stored principal of the group's consumer (broker/queues/share_rights.h). */
+    char consumer[SHARE_OWNER_BYTES];
 };
 
 /* One admin operation. The caller zeroes the struct and sets the fields up to `done`. The struct and `group` must stay valid until
@@ -79,8 +80,9 @@ struct share_admin {
      * the lowest offset to list. */
     int64_t start_offset;
     enum queue_reset reset; /* for INITIALIZE */
-    struct bytes
-        consumer; /* for a state that is created (broker/queues/share_rights.h); may be null */
+    /* The consumer's principal, stored if the state is created (broker/queues/share_rights.h); may
+     * be null. */
+    struct bytes consumer;
     /* For DESCRIBE: creates missing state and a missing start offset as a first fetch would, so that its records can be counted. */
     bool may_create;
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */

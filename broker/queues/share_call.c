@@ -43,7 +43,7 @@ static void acknowledged(struct partition_op *op)
     advance(call);
 }
 
-/* ---- parked parts ---- */
+/* ---- parts that wait on their partition for records ---- */
 
 static void unpark(struct share_part *part)
 {

@@ -50,8 +50,8 @@ struct share_part_request {
     int32_t partition;
     const struct share_ack *acks; /* applied atomically */
     int32_t ack_count;
-    struct share_receipt
-        *receipts;         /* instead of `acks`; applied in order, and each has its own result */
+    /* Used instead of `acks`; the receipts are applied in order, and each has its own result. */
+    struct share_receipt *receipts;
     int32_t receipt_count; /* at most SHARE_PART_RECEIPTS_MAX */
     bool release;          /* after the acknowledgements, release the member's remaining locks */
     bool is_shutdown; /* the release is due to this node's shutdown, which stored locks outlast */
@@ -60,17 +60,18 @@ struct share_part_request {
 
 /* Valid from done() on. Messages are string literals or null. */
 struct share_part_result {
-    enum kafka_error ack_error; /* from acknowledging, releasing and using receipts */
+    enum kafka_error ack_error; /* the error from acknowledging, releasing or using receipts */
     struct bytes ack_message;
-    enum kafka_error error; /* from acquiring */
+    enum kafka_error error; /* the error from acquiring records */
     struct bytes message;
     struct bytes records; /* whole batches in ascending order; valid until share_call_end() */
     const struct share_acquired *acquired; /* ascending; valid as long as `records` */
     int32_t acquired_count;
-    int32_t state_epoch;    /* for a receive with records: part of each receipt */
-    bool has_most_receipts; /* for a receive without records: the group is at SHARE_RECEIPTS_MAX */
-    bool is_ready;          /* for a watch: a receive may find a record */
-    bool has_waited;        /* for a watch: the part was woken */
+    int32_t state_epoch; /* set if a receive got records; each receipt must include this epoch */
+    /* Set if a receive got no records because the group is at SHARE_RECEIPTS_MAX. */
+    bool has_most_receipts;
+    bool is_ready;   /* with only_watches, set if a receive may now find a record */
+    bool has_waited; /* with only_watches, set if the part waited and was woken */
 };
 
 /* One attempt to acquire records. The partition's core owns it while acquire_op is in flight, and the calling core otherwise. */
@@ -83,23 +84,24 @@ struct share_part_attempt {
     /* Output. */
     struct buf record_bytes, acquired_ranges;
     int32_t record_count;
-    size_t bytes_ready; /* if not 0, this much is ready, which is below bytes_min */
+    size_t bytes_ready; /* the bytes that are ready if they are fewer than bytes_min, or else 0 */
     bool is_busy;       /* the search for records is not finished */
     bool stores_locks, did_park, did_unpark;
 };
 
-/* What the partition's core owns. A part is parked while it waits there for records. */
+/* The fields of a part that the partition's core owns. A part is parked while it waits there for
+ * records. */
 struct share_part_on_partition {
     struct share_waiter ack_waiter, acquire_waiter;
     struct replica_confirmation confirmation;
-    bool ack_proves_leadership; /* the calling core reads it after the last operation */
+    bool ack_proves_leadership; /* read by the calling core after the last operation */
     struct message wake;
     struct list_link parked;
     struct list *parked_in;
     bool was_woken;
 };
 
-/* What the calling core owns. */
+/* The fields of a part that the calling core owns. */
 struct share_part_on_caller {
     enum {
         SHARE_PART_IDLE,
@@ -109,7 +111,7 @@ struct share_part_on_caller {
         SHARE_PART_PARKED,
     } state;
     bool needs_recall;   /* the last attempt parked the part */
-    bool counts_as_busy; /* it is counted in share_call.busy */
+    bool counts_as_busy; /* the part is counted in share_call.busy */
 };
 
 /* One partition of a call. The caller zeroes it and sets `request`. */
@@ -125,28 +127,32 @@ struct share_part {
     struct share_part_on_caller on_caller;
 };
 
-/* The caller zeroes it and sets the fields up to `done`. */
+/* One request of a member. The caller zeroes the struct and sets the fields up to `done`. */
 struct share_call {
     struct core *core;
     struct bytes group, member;
-    struct bytes client_id;      /* for the history of dead letters; may be null */
-    const struct caller *caller; /* has Read on the topics of all parts; NULL: a broker */
+    struct bytes client_id; /* for the history of dead letters; may be null */
+    /* The user, who has Read on the topics of all parts; NULL for a broker's own call. */
+    const struct caller *caller;
     struct share_part *parts; /* records are acquired in this order, so rotate it between calls */
     int32_t count;
     /* Limits over all parts. The first batch may exceed bytes_max. */
     int32_t records_max;
     size_t bytes_max;
-    int32_t
-        batch_size; /* acquired ranges are split at batch boundaries after so many records; 0: never */
+    /* Acquired ranges are split at the first batch boundary after this many records; 0 disables
+     * splitting. */
+    int32_t batch_size;
     bool
         record_limit; /* records_max is strict (KIP-1206); otherwise a batch is acquired to its end */
-    uint64_t wait_us; /* how long to wait for the first record; 0: do not wait */
+    uint64_t wait_us; /* how long to wait for the first record; 0 means do not wait */
     size_t
         bytes_min; /* until the wait is over, nothing is acquired unless the parts have this much together */
-    /* If set, a partition without state for the group creates it with state epoch 0. Otherwise: UNKNOWN_TOPIC_OR_PARTITION. */
+    /* If set, a partition that has no state for the group creates that state with epoch 0. If not
+     * set, the part fails with UNKNOWN_TOPIC_OR_PARTITION. */
     bool may_create;
-    bool
-        retries_first; /* failing records take no turns (share_turns.h), so no record overtakes them */
+    /* If set, records that keep failing still go first, instead of alternating with other records
+     * (share_turns.h). */
+    bool retries_first;
     struct share_receive receive;
     struct fetch_claim claim; /* the caller may set since_us, and read it in done() */
     void (*done)(struct share_call *call);
@@ -159,10 +165,11 @@ struct share_call {
     int32_t busy;                  /* parked parts that wait only for the disk or the state */
     int32_t acquire_count;         /* acquire operations so far, capped at `count` */
     int32_t record_count;
-    size_t bytes,
-        bytes_reserved;  /* fetch memory that is used, and reserved for the running attempt */
-    size_t bytes_ready;  /* the sum over all parts */
-    uint64_t recheck_us; /* when to retry the parts with too few bytes; 0: there are none */
+    /* Bytes of fetch memory in use, and bytes reserved for the running attempt. */
+    size_t bytes, bytes_reserved;
+    size_t bytes_ready; /* the sum over all parts */
+    /* When to retry the parts that had too few bytes, or 0 if there are none. */
+    uint64_t recheck_us;
     bool is_acquiring, is_advancing, has_failed, is_over, has_recalled, is_done;
 };
 

@@ -10,7 +10,7 @@ enum { SHARE_OPEN_BATCHES = 8, SHARE_SPARE_BUFFERS = 8 };
 
 /* A saved position in the uncompressed records of a batch. */
 struct share_mark {
-    int32_t offset_delta; /* of the record that starts there */
+    int32_t offset_delta; /* offset delta of the record at this position */
     int32_t index;
     size_t position;
 };
@@ -27,7 +27,7 @@ struct share_open_batch {
 
 struct share_core {
     struct core *core;
-    struct list leaders; /* broker/queues/share_leader.h */
+    struct list leaders; /* list of struct share_leader */
     struct list unsaved; /* leaders that will save in this event loop iteration */
     struct message save; /* in the mailbox while is_save_posted */
     bool is_save_posted;

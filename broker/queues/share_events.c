@@ -289,7 +289,8 @@ void share_leader_configure(struct partition *p)
     }
 }
 
-/* Visits every group of the core. Without the pause, creating n queues would take n * n steps. */
+/* Applies new metadata to every group of the core. Reviews are rate-limited, because creating n
+ * queues would otherwise take n * n steps. */
 static void review_leaders(struct timer *t)
 {
     struct share_core *sc = CONTAINER_OF(t, struct share_core, review_timer);

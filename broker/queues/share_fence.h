@@ -24,7 +24,7 @@
 /* The epoch and start time of one deletion, or the highest epoch and time of several deletions. */
 struct share_fence {
     int32_t epoch;
-    int64_t begun_ms; /* wall clock; 0: no fence */
+    int64_t begun_ms; /* wall-clock time, or 0 if there is no fence */
 };
 
 bool share_fence_refuses(struct share_fence fence, struct share_fence deletion);

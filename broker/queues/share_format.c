@@ -29,7 +29,7 @@ enum {
     VERSION = 0,
     NUMBER_BYTES_MAX = 10,
     HOLDER_BYTES_MAX = SHARE_ATTEMPT_ID_BYTES_MAX,
-    /* Includes the span's first offset, but not its history. */
+    /* The largest encoded span, including its first offset but not its history. */
     SPAN_BYTES_MAX = 11 * NUMBER_BYTES_MAX + HOLDER_BYTES_MAX,
     HEAD_BYTES_MAX = 8192,
     HIDDEN_HEAD_SAVES_MAX = 4,

@@ -9,9 +9,11 @@
 /* Keys in the durable map. Any lower key is the first offset of a stored span. SHARE_ENTRY_SCHEDULED and SHARE_ENTRY_POSTPONED need
  * FEATURE_LEVEL_2. */
 #define SHARE_ENTRY_SCHEDULED ((UINT64_C(1) << 62) + 1)
-#define SHARE_ENTRY_POSTPONED ((UINT64_C(1) << 62) + 2) /* plus the number of a page */
-#define SHARE_ENTRY_KEYS      (UINT64_C(2) << 62)       /* plus the hash of a record key */
-#define SHARE_ENTRY_HEAD      (UINT64_C(3) << 62)
+/* A page's key is this value plus the page number. */
+#define SHARE_ENTRY_POSTPONED ((UINT64_C(1) << 62) + 2)
+/* An entry's key is this value plus the hash of the record key. */
+#define SHARE_ENTRY_KEYS (UINT64_C(2) << 62)
+#define SHARE_ENTRY_HEAD (UINT64_C(3) << 62)
 
 enum { SHARE_POSITION_BYTES_MAX = 512, SHARE_HEAD_SPANS_MAX = 128 };
 

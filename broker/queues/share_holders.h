@@ -14,7 +14,7 @@ struct share_holder_name {
 
 struct share_member {
     struct map_link link;
-    struct list spans;                             /* share_span.held; never empty */
+    struct list spans;                             /* linked by share_span.held; never empty */
     char client_id[SHARE_CLIENT_ID_BYTES_MAX + 1]; /* printable, without blanks and commas */
     bool is_attempt;
     size_t id_len;

@@ -352,7 +352,7 @@ int64_t share_keys_lowest(const struct share_spans *s)
     return lowest;
 }
 
-/* ---- runs ---- */
+/* ---- runs: several records of one key in one SQS receive ---- */
 
 /* Returns the key's first span that is not hidden, or NULL. */
 static struct share_span *first_visible(const struct share_key *key)

@@ -22,18 +22,18 @@ enum share_leader_phase { SHARE_LEADER_IDLE, SHARE_LEADER_LOADING, SHARE_LEADER_
 struct share_leader {
     struct partition_observer observer;
     struct partition *partition;
-    struct list_link link;      /* share_core.leaders */
-    struct list_link save_link; /* share_core.unsaved */
+    struct list_link link;      /* in share_core.leaders */
+    struct list_link save_link; /* in share_core.unsaved */
     enum share_leader_phase phase;
     int32_t epoch; /* the leader epoch in which the state was loaded */
     struct durable_map *stored;
-    struct map groups; /* struct share_partition */
+    struct map groups; /* a struct share_partition for each group */
     uint64_t seed;
     int64_t seen_end, seen_stable, seen_start;
 
     struct list parked;          /* struct share_part: fetches that wait for the load */
-    struct list unsaved, saving; /* struct share_partition */
-    struct list await_load, await_save, await_commit; /* struct share_waiter */
+    struct list unsaved, saving; /* lists of struct share_partition */
+    struct list await_load, await_save, await_commit; /* lists of struct share_waiter */
     bool is_saving, has_dropped;
     uint64_t mark; /* the durable map's mark for the save in flight */
     /* The time of the last commit, and the number of waiters at that moment. */
@@ -45,11 +45,12 @@ struct share_leader {
     struct share_fence newest_deletion; /* the newest deletion of any group on this partition */
     bool has_lost_state;    /* if set, new groups start at the log start (durable_map_discard.h) */
     uint64_t load_after_us; /* earliest time to reload after a failure */
-    uint64_t waiting_since_us; /* when the pending load or commit began; 0: none */
+    uint64_t waiting_since_us; /* when the pending load or commit began, or 0 if there is none */
 
     /* Before a leadership transfer, delivery stops and locks are drained. */
-    uint64_t drain_since_us; /* 0: not draining */
-    uint64_t transfer_to;    /* the replica to transfer leadership to once drained; 0: none */
+    uint64_t drain_since_us; /* 0 if not draining */
+    /* The replica to transfer leadership to once drained, or 0 if there is none. */
+    uint64_t transfer_to;
     struct timer drain_timer;
 
     char refusal[320]; /* the message for a producer at the depth limit */

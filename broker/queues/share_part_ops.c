@@ -141,7 +141,7 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     }
     struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, part->call->group);
 
-    /* Other locks exist only in memory, so if the group is not loaded, no member holds one. */
+    /* Ordinary locks exist only in memory, so no member holds a lock if the group is not loaded. */
     if (sp == NULL) {
         bool leads = p != NULL && partition_check_epoch(p, -1) == KAFKA_NONE;
 

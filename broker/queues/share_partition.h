@@ -29,9 +29,9 @@ struct share_read_failure {
 struct share_partition {
     struct share_leader *leader;
     struct partition *partition;
-    struct map_link link;      /* leader->groups */
-    struct list_link unsaved;  /* leader->unsaved */
-    struct list_link saving;   /* leader->saving */
+    struct map_link link;      /* in leader->groups */
+    struct list_link unsaved;  /* in leader->unsaved */
+    struct list_link saving;   /* in leader->saving */
     int64_t saving_generation; /* the generation being saved, while in leader->saving */
     bool replaces_stored;      /* the next save first deletes the old stored state */
     bool
@@ -65,16 +65,17 @@ struct share_partition {
     int64_t log_start; /* the log start offset at the last refresh */
     struct share_removal removal;
 
-    /* struct share_part: fetches and receives that wait, oldest first. They have different limits. */
+    /* The waiting fetches and the waiting SQS receives (struct share_part), oldest first. The lists
+     * are separate because different limits apply to them. */
     struct list parked, parked_receives;
-    uint64_t fetched_us;      /* time of the last fetch; 0: none */
+    uint64_t fetched_us;      /* time of the last fetch, or 0 if there is none */
     bool awaits_dead_letters; /* a parked receive waits until dead_letters_are_moving() is false */
     bool has_woken;           /* a parked fetch was woken and has not retried yet */
 
     struct timer timer;
     int64_t next_due_ms; /* wall-clock time when the next delayed record is due, or INT64_MAX */
     /* A sweep looks at the next records without a fetch (broker/queues/share_acquire.h). */
-    uint64_t sweep_us;         /* time of the next sweep; 0: none is planned */
+    uint64_t sweep_us;         /* time of the next sweep; 0 if none is planned */
     bool sweep_is_interrupted; /* the last sweep is waiting for the disk */
     int64_t head_expires_ms;   /* when the next record expires (wall clock), or INT64_MAX */
     int64_t

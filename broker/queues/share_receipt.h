@@ -15,10 +15,11 @@
 #include "base/bytes.h"
 
 enum {
-    SHARE_HIDE_MS_MAX = 12 * 60 * 60 * 1000, /* counted from the receive */
-    SHARE_RECEIPTS_MAX = 120000,             /* hidden records of one group on one partition */
+    /* The longest visibility timeout, counted from the receive. */
+    SHARE_HIDE_MS_MAX = 12 * 60 * 60 * 1000,
+    SHARE_RECEIPTS_MAX = 120000, /* hidden records of one group on one partition */
     SHARE_ATTEMPT_ID_BYTES_MAX = 128,
-    SHARE_ATTEMPT_RECORDS_MAX = 16,   /* a receive with an attempt id gets no more */
+    SHARE_ATTEMPT_RECORDS_MAX = 16,   /* the most records for a receive with an attempt id */
     SHARE_ATTEMPT_MS = 5 * 60 * 1000, /* how long a receive can be repeated */
 };
 

@@ -16,7 +16,7 @@ enum {
         5 * US_PER_S, /* with replicas, DeleteRecords moves the log start a moment later */
 };
 
-/* ---- holding ---- */
+/* ---- holding retention back ---- */
 
 static bool has_workers(const struct share_partition *sp)
 {
@@ -82,7 +82,7 @@ static void give_up_abandoned(struct share_partition *sp)
     }
 }
 
-/* ---- counting ---- */
+/* ---- counting deleted records ---- */
 
 void share_removal_begin(struct share_partition *sp)
 {

@@ -17,7 +17,7 @@ struct share_partition;
 
 /* The backlog, measured just before the log start moves. Part of a share_partition; all zero at first. */
 struct share_removal {
-    uint64_t measured_us; /* 0: there is no measurement */
+    uint64_t measured_us; /* 0 if there is no measurement */
     struct bands_backlog backlog;
     int64_t end, taken; /* the high watermark and share_partition.taken at that time */
 };

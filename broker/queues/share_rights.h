@@ -27,7 +27,7 @@ struct share_partition;
 
 /* Part of a share_partition; all zero at first. */
 struct share_rights {
-    struct buf consumer; /* encoded by owner_write(); empty: unknown */
+    struct buf consumer; /* encoded by owner_write(), or empty if unknown */
     bool is_consumer_unsaved;
     /* Private to share_rights.c. */
     uint64_t image_number; /* 1 + the number of the image for which the fields below are cached */

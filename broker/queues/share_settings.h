@@ -20,19 +20,21 @@ struct share_settings {
     enum share_reset reset; /* share.auto.offset.reset */
     int64_t reset_duration_ms;
 
-    struct bytes dead_letter_topic;  /* errors.deadletterqueue.topic.name; empty: none */
+    /* errors.deadletterqueue.topic.name, or empty if there is none. */
+    struct bytes dead_letter_topic;
     bool dead_letter_copy;           /* errors.deadletterqueue.copy.record.enable */
     struct bytes dead_letter_prefix; /* the broker's errors.deadletterqueue.topic.name.prefix */
     bool dead_letter_create; /* the broker's errors.deadletterqueue.auto.create.topics.enable */
     enum dead_letter_route dead_letter_route;
 
-    int64_t backoff_ms;     /* weir.share.backoff.ms; 0: none */
+    int64_t backoff_ms;     /* weir.share.backoff.ms, or 0 if there is none */
     int64_t backoff_max_ms; /* weir.share.backoff.max.ms */
     int32_t waiting_max;    /* weir.share.waiting.max */
     bool key_order;         /* weir.share.order is `key` */
     int64_t ttl_ms;         /* weir.share.ttl.ms; 0 or less: none */
     bool drops_expired;     /* weir.share.expired is `drop` */
-    struct bytes filter;    /* weir.share.filter (protocol/record_filter.h); empty: none */
+    /* weir.share.filter (protocol/record_filter.h), or empty if there is none. */
+    struct bytes filter;
 
     struct bytes
         owner; /* the user who last changed the settings, or empty (broker/security/owner.h) */

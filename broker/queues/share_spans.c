@@ -357,8 +357,9 @@ static void retry(struct share_spans *s, struct share_span *span, enum failure w
         share_spans_change(s, span, SHARE_RECORD_WAITING,
                            wall_ms + backoff_ms(s, span->delivery_count) + 1);
     } else if (is_at_limit && span_has_member(span) && !s->settings->is_subscription) {
-        /* Without a pause, a record that always fails would keep its worker and this core busy. A receipt sets its own delay. So does a
-         * subscription, whose later records would overtake this one during the pause. */
+        /* Without a pause, a record that always fails would keep its worker and this core busy.
+         * Receipts and SNS subscriptions get no pause, because they set their own delay. A
+         * subscription's later records would also overtake this record during a pause. */
         share_spans_change(s, span, SHARE_RECORD_WAITING, wall_ms + UNLIMITED_PAUSE_MS);
     } else {
         share_spans_change(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
@@ -370,7 +371,7 @@ void share_spans_release(struct share_spans *s, struct share_span *span, int64_t
     retry(s, span, FAILURE_RELEASED, wall_ms);
 }
 
-/* ---- time and the log ---- */
+/* ---- timeouts, retention and truncation ---- */
 
 /* Very many stored locks can end at once. They may fill only half of a save, to leave room for receives. */
 struct share_span *share_spans_next_to_show(const struct share_spans *s)

@@ -65,13 +65,14 @@ enum share_outcome {
     SHARE_ACCEPTED,
     SHARE_RELEASED,
     SHARE_REJECTED,
-    SHARE_TIMED_OUT, /* its lock expired */
-    SHARE_EXHAUSTED, /* it reached the delivery limit */
-    SHARE_EXPIRED,   /* its time to live ended */
+    SHARE_TIMED_OUT, /* the record's lock expired */
+    SHARE_EXHAUSTED, /* the record reached the delivery limit */
+    SHARE_EXPIRED,   /* the record's time to live ended */
     SHARE_FILTERED,
     SHARE_DEAD_LETTERED,
-    SHARE_REMOVED, /* retention or DeleteRecords removed it unfinished */
-    SHARE_DISCARDED, /* it was rejected, exhausted or expired, and the group has no dead-letter topic */
+    SHARE_REMOVED, /* retention or DeleteRecords removed the unfinished record */
+    /* The record was rejected, exhausted or expired, and the group has no dead-letter topic. */
+    SHARE_DISCARDED,
 };
 enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
 
@@ -90,7 +91,7 @@ struct share_time {
 /* The holder of a new lock. */
 struct share_holder {
     struct bytes member, client_id;
-    int64_t now_ms; /* monotonic */
+    int64_t now_ms; /* on the monotonic clock */
 };
 
 struct share_key;    /* broker/queues/share_keys.h */
@@ -104,7 +105,7 @@ struct share_span {
     struct list_link unsaved;
     int64_t last;
     struct share_member *member; /* the holder of the lock; NULL for a receipt without attempt id */
-    struct list_link held;       /* member->spans */
+    struct list_link held;       /* in member->spans */
     int64_t first_received_ms;   /* wall clock; 0 if the span never had a receipt */
     int64_t received_ms;         /* the last receive, on the monotonic clock; may be negative */
     struct share_span *key_next; /* the key's span with the next higher offset */
@@ -116,7 +117,7 @@ struct share_span {
     uint8_t state; /* enum share_record_state */
     uint8_t cause; /* enum share_cause */
     uint8_t priority;
-    uint8_t head_saves; /* how often it was saved inside the head entry while hidden */
+    uint8_t head_saves; /* how often the span was saved inside the head entry while hidden */
     bool has_entry;     /* stored as its own map entry, not inside the head entry */
 };
 

@@ -12,15 +12,15 @@
 
 #include "broker/queues/share_spans.h"
 
-/* Initially zero. */
+/* The state of the alternation between failing records and other records. It starts out zeroed. */
 struct share_turns {
     int64_t next_offset; /* where the round of the failing records continues */
     int64_t owed;        /* other records that go before the next failing one */
 };
 
-/* These return an available span, or NULL. */
+/* The next three functions return an available span, or NULL if there is none. */
 
-/* The lowest offset of the highest priority, whether it is failing or not. */
+/* Returns the span with the lowest offset among those of the highest priority, failing or not. */
 struct share_span *share_turns_oldest(const struct share_spans *s);
 /* Like share_turns_oldest(), but ignores failing spans. */
 struct share_span *share_turns_healthy(const struct share_spans *s);

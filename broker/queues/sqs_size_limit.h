@@ -7,7 +7,8 @@
 
 #include "broker/queues/share_leader.h"
 
-/* Returns true if the log from the oldest unfinished message on has reached the limit. False while the groups are being loaded. */
+/* Returns true if the log from the oldest unfinished message on has reached the limit. Returns
+ * false while the groups are being loaded. */
 bool sqs_size_limit_is_reached(struct share_leader *l);
 /* Deletes the finished segments beyond the limit. Followers get the new log start at the end of the retention check. */
 void sqs_size_limit_retain(struct share_leader *l);

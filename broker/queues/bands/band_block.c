@@ -103,7 +103,7 @@ enum err band_block_add(struct band_summary *s, struct band_detail *d, int band,
     return OK;
 }
 
-/* ---- on disk ---- */
+/* ---- encoding and decoding ---- */
 
 static size_t size_of(size_t count, size_t timed_count, size_t id_count)
 {

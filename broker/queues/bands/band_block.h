@@ -47,7 +47,7 @@ struct band_detail {
     uint32_t count, timed_count, capacity;
     uint64_t *entries; /* one per offset, holding due time << 8 | band */
     uint16_t *order; /* indexes of the entries that have a due time, sorted by band and band_key */
-    struct buf ids;  /* struct band_id, by offset */
+    struct buf ids;  /* array of struct band_id, sorted by offset */
 };
 
 static inline int band_at(const struct band_detail *d, int64_t offset)

@@ -20,7 +20,8 @@ struct band_id_rules {
     int64_t window_ms; /* weir.queue.dedup.ms */
     int32_t count_max; /* weir.queue.dedup.max */
     int64_t now_ms; /* caps timestamps, so that a timestamp in the future cannot evict other ids */
-    /* No id is forgotten inside its window. Producers are held back at count_max instead. */
+    /* If set, no id is evicted during its de-duplication window. Producers must wait at count_max
+     * ids instead. */
     bool keeps_window;
 };
 

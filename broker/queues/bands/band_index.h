@@ -23,7 +23,7 @@ struct band_listener {
 enum err band_index_join(struct partition *p, struct band_listener *l, struct band_index **out);
 void band_index_leave(struct band_index *x, struct band_listener *l);
 
-/* NULL if the partition has no index. */
+/* Returns the partition's index, or NULL if it has none. */
 const struct band_index *band_index_find(const struct partition *p);
 /* A list of struct band_listener. */
 const struct list *band_index_listeners(const struct band_index *x);

@@ -39,7 +39,7 @@ struct band_index {
     bool is_stuck;     /* the table cannot grow until a retry succeeds */
     int64_t promised;  /* see band_index_promised() */
 
-    /* The files. */
+    /* The state of the index files. */
     size_t saved;           /* number of the table's blocks that are in files */
     struct band_place next; /* where to write the next block; position 0 starts a new file */
     int64_t removed_below;

@@ -9,7 +9,7 @@
 #include "protocol/record_batch.h"
 
 struct band_table {
-    struct buf blocks; /* struct band_block, by offset */
+    struct buf blocks; /* array of struct band_block, sorted by offset */
     bool last_is_open;
     int64_t from, end;  /* every record between these two offsets is in a block */
     int64_t sealed_end; /* end of the last sealed block, even if it was dropped */

@@ -112,8 +112,9 @@ int64_t bands_corrupt_offset(struct bands_reader *r);
 
 /* Counts of the records that the reader has not yielded yet. Records that are not indexed yet count as ready. */
 struct bands_backlog {
-    int64_t ready,
-        scheduled; /* each may be an estimate, but their sum is exact once the reader has caught up */
+    /* `ready` and `scheduled` may be estimates, but their sum is exact once the reader has caught
+     * up. */
+    int64_t ready, scheduled;
     int64_t
         lowest_offset; /* a lower bound on the offsets of these records, or `end` if there are none */
     bool

@@ -27,7 +27,7 @@ struct skipped {
 };
 
 struct band_state {
-    struct buf skipped;  /* struct skipped, by block */
+    struct buf skipped;  /* array of struct skipped, sorted by block */
     int64_t next_due_ms; /* no skipped record is due earlier */
 };
 
@@ -41,10 +41,13 @@ struct bands_reader {
 
     struct band_index *index; /* NULL for a BANDS_PLAIN reader */
     struct band_listener listener;
-    uint64_t generation; /* the index generation for which `bands` was built; 0: not built */
+    /* The index generation for which `bands` was built, or 0 if not built yet. */
+    uint64_t generation;
     struct band_state bands[BANDS_MAX];
-    bool has_uncounted;    /* some `skipped` entries may not be counted exactly yet */
-    int64_t awaited_end;   /* the index must reach this offset before the next run; 0: none */
+    bool has_uncounted; /* some `skipped` entries may not be counted exactly yet */
+    /* The offset that the index must reach before the next run, or 0 if the reader is not
+     * waiting. */
+    int64_t awaited_end;
     uint64_t caught_up_us; /* when the index last reached awaited_end */
     int64_t run_block,
         run_due_ms[BANDS_DUE_RUN_MAX]; /* block and due times of the last run that became due */
