@@ -28,7 +28,7 @@ struct registry_exchange {
     void (*done)(struct registry_exchange *x);
 
     /* The result. Copy `response` at once: it is valid until done() returns, or until the core's next registry_start(). */
-    int32_t status; /* HTTP */
+    int32_t status; /* the HTTP status code */
     struct bytes response;
 
     struct registry_task *task; /* private */

@@ -42,7 +42,7 @@ enum rest_error {
 };
 
 enum {
-    REST_LATEST = -1,                  /* as a version */
+    REST_LATEST = -1,                  /* the version number that means "latest" */
     REST_SUBJECT_VERSIONS_MAX = 10000, /* so that deleting a subject is one metadata change */
     REST_SCRATCH_BYTES_MAX = 256 << 20,
 };

@@ -54,11 +54,13 @@ struct registry_api_request {
     uint64_t random;           /* chooses where a new range of ids begins */
     const struct image *image; /* for its topics, not for its store; may be NULL */
     struct registry_rights rights;
-    struct bytes cluster_id;    /* for /v1/metadata/id */
-    struct bytes default_level; /* of compatibility, in capitals; BACKWARD if empty */
-    /* of one schema with its references, metadata and rules; 0 for the largest that can be parsed */
+    struct bytes cluster_id; /* for /v1/metadata/id */
+    /* The default compatibility level, in capitals; BACKWARD if empty. */
+    struct bytes default_level;
+    /* The size limit of one schema with its references, metadata and rules. 0 means the largest
+     * size that can be parsed. */
     int64_t schema_bytes_max;
-    int64_t stored_bytes_max; /* of the whole store; 0 for no limit */
+    int64_t stored_bytes_max; /* size limit of the whole store; 0 means no limit */
     /* True if the node's memory, not the setting, determines the limit. This changes only the advice in a refusal. */
     bool memory_limits_schema, memory_limits_store;
     /* Memory for parsing. The response's body may take half as much in addition. 0 selects the built-in maximum. */
@@ -68,7 +70,7 @@ struct registry_api_request {
 struct registry_api_response {
     /* Where the request must run. If that is later than the request's place, nothing below is set. */
     enum registry_place place;
-    int32_t status;     /* HTTP */
+    int32_t status;     /* the HTTP status code */
     int32_t error_code; /* as in the body; 0 for success */
     struct buf body;    /* JSON, except for the routes that return a bare schema */
 

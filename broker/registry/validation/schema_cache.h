@@ -18,7 +18,8 @@ struct schema_view {
 
 struct schema_cache {
     /* Set by the owner; the rest starts as zero. */
-    /* of all entries; the two newest, for a key and a value, stay even if they are larger */
+    /* The size limit of all entries together. The two newest entries, for a key and a value, stay
+     * even if they exceed it. */
     size_t bytes_max;
     size_t entry_bytes_max; /* of one parsed schema with its references */
     size_t text_bytes_max;  /* of the texts that one call may parse */

@@ -192,7 +192,8 @@ static void add_alteration(struct schema_review *r, int32_t at, struct config_al
     if (a.error != KAFKA_NONE || next == NULL) {
         return;
     }
-    for (int32_t i = 0; i < count; i++) { /* of two with one key, the first counts */
+    for (int32_t i = 0; i < count; i++) {
+        /* If two entries have the same key, the first one applies. */
         next[i] = i < a.put_count ? a.puts[i] : topic->configs[i - a.put_count];
     }
     schema_review_add(r, at, a.name, (struct own_configs){next, count},
