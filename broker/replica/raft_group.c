@@ -71,7 +71,7 @@ void raft_group_notify_role(struct raft_group *g)
     raft_group_notify(g);
 }
 
-/* ---- what is committed ---- */
+/* ---- the commit index ---- */
 
 uint64_t raft_group_committed_index(const struct raft_group *g)
 {

@@ -55,7 +55,7 @@ enum err raft_group_found(struct raft_group *g, const uint64_t *members, int cou
 void raft_group_free(struct raft_group *g);
 
 struct raft_group_role {
-    int32_t leader; /* node id; -1: unknown */
+    int32_t leader; /* node id, or -1 if unknown */
     int32_t term;
     bool serving; /* this replica is the leader and may serve requests */
     bool wants_new_id;
@@ -75,8 +75,9 @@ int64_t raft_group_committed(const struct raft_group *g);
 
 /* Appends batches on the leader. Returns ERR_NOT_LEADER or an error of plog_append(). On error nothing was appended. */
 enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out);
-/* The two halves of raft_group_append(), for a caller that appends to the log itself, in the group's term. The first returns
- * ERR_NOT_LEADER or ERR_NOSPACE. The second takes the result of the append, and returns it. */
+/* The two halves of raft_group_append(), for a caller that appends to the log itself, in the
+ * group's term. raft_group_may_append() can fail with ERR_NOT_LEADER or ERR_NOSPACE.
+ * raft_group_propose() takes the result of the append, and returns it. */
 enum err raft_group_may_append(const struct raft_group *g, bool has_records);
 enum err raft_group_propose(struct raft_group *g, enum err appended, size_t bytes);
 /* Replicates a new log start offset, which must not exceed the high watermark. Returns the same errors as raft_group_append(). */

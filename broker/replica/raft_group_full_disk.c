@@ -41,7 +41,8 @@ struct raft_group_full_disks {
         uint64_t until_us;
     } peers[PARTITION_REPLICA_COUNT_MAX];
 
-    /* As a leader that does not serve yet: the sum of the followers' match indexes, and since when it is unchanged. */
+    /* Used by a leader that does not serve yet to detect a lack of progress: the sum of the
+     * followers' match indexes, and when that sum last changed. */
     uint32_t stuck_term;
     uint64_t stuck_match_sum, stuck_us;
 

@@ -65,7 +65,7 @@ struct raft_group_read {
     struct raft_charge charge;
 };
 
-/* raft_group_clock.c */
+/* The clock that a replica's Raft core sees (raft_group_clock.c). */
 struct raft_group_clock {
     uint64_t us, real_us; /* the replica's clock and the real clock at the last update */
     uint8_t slowdown;     /* factor by which the clock runs slower; 1 is real time */
@@ -85,7 +85,7 @@ struct raft_group {
     struct raft_group_config config;
     struct core *core;
     struct plog *log;
-    struct map_link link; /* core->raft.groups */
+    struct map_link link; /* in core->raft.groups */
     struct list_link gone_link;
     struct raft *raft; /* NULL while Raft is stopped and waits for the log to be ready */
     struct timer
@@ -100,7 +100,8 @@ struct raft_group {
     /* `first` has been appended to the log, though a failed write may still lose it. */
     bool first_given;
 
-    uint64_t cut_at;      /* index of a truncation that needs a disk read first; 0: none */
+    /* Index of a truncation that needs a disk read first, or 0 if there is none. */
+    uint64_t cut_at;
     uint64_t note_ticket; /* store ticket that must be durable before Raft starts */
     uint64_t vote;
     uint32_t term;
@@ -115,21 +116,23 @@ struct raft_group {
     uint64_t campaign_at_ms;
     uint32_t campaign_pause_ms;
 
-    /* broker/replica/raft_group_change.c */
-    struct raft_configuration
-        *target_members;      /* membership to change to; NULL: no change is requested */
-    uint64_t target_round;    /* the first barrier round that began after that request */
-    uint64_t transfer_to;     /* target of the leadership transfer; 0: none */
+    /* Membership changes and leadership transfers (raft_group_change.c). */
+    /* The membership to change to, or NULL if no change is requested. */
+    struct raft_configuration *target_members;
+    /* The first read barrier round that began after the membership change was requested. */
+    uint64_t target_round;
+    uint64_t transfer_to;     /* target of the leadership transfer, or 0 if there is none */
     uint64_t transfer_missed; /* the last target that failed to take over */
     bool transfer_to_any;
     uint64_t transfer_until_ms;
     bool changing;
 
-    /* broker/replica/replica_truncation.c; both are saved with the term and vote */
+    /* The last truncation and the work left for it (replica_truncation.c). Both are saved with the
+     * term and vote. */
     struct raft_truncation truncation;
     uint8_t truncation_duty; /* enum truncation_duty */
 
-    /* broker/replica/replica_takeover.c */
+    /* The controller's takeover orders (replica_takeover.c). */
     struct replica_orders orders;
     void *watcher_context;
     struct raft_group_stall {
@@ -163,14 +166,14 @@ struct raft_group {
     uint64_t ticket; /* last ticket given to the Raft core */
     struct raft_group_ticket tickets[RAFT_GROUP_TICKETS];
     int ticket_count;
-    struct list outbox; /* struct raft_group_held_message, oldest first */
+    struct list outbox; /* list of struct raft_group_held_message, oldest first */
     /* Quiescing (raft_group_quiesce.c). */
     bool is_quiesced;
     /* On a leader: its last log index, and the time since which that index has not changed. */
     uint64_t idle_index, idle_from_ms;
 
     uint32_t quiesced_peers; /* a bit for each peer that has quiesced, in raft_peer_get() order */
-    uint64_t left_leader;    /* the leader when this replica last stopped; 0: none */
+    uint64_t left_leader;    /* the leader when this replica last stopped, or 0 if there is none */
     /* Repair of corrupt data (raft_group_repair.c). */
     struct raft_group_rebuild rebuild;
     struct peer_call repair_call;
@@ -186,8 +189,9 @@ struct raft_group {
     /* Flow control: as a leader (raft_group_window.c), and as a follower (raft_group_backlog.c). */
     struct raft_charge charges[PARTITION_REPLICA_COUNT_MAX];
     uint32_t charge_count;
-    uint32_t newest_bytes; /* size of the last append to the log; 0: an internal entry */
-    uint64_t newest_after; /* the log index just before that append */
+    /* Size of the last append to the log, or 0 if it was an internal entry. */
+    uint32_t newest_bytes;
+    uint64_t newest_after; /* the log index just before the last append */
     struct list backlog;
     struct room_waiter room_waiter;
     bool awaits_copies; /* raft_group_copied_end() was below the committed end */

@@ -20,9 +20,11 @@ enum {
     NOTE_VERSION_DAMAGED = 2,
 
     NOTE_BYTES = 29,
-    NOTE_CORRUPT_BYTES = 37, /* with the offset of a corrupt segment, which older versions ignore */
-    NOTE_BYTES_MAX =
-        54, /* with the corrupt offset or -1, the last truncation, and the truncation_duty */
+    /* Size of a note that includes the offset of a corrupt segment, which older versions ignore. */
+    NOTE_CORRUPT_BYTES = 37,
+    /* Size of a note that includes the corrupt offset (or -1), the last truncation and the
+     * truncation_duty. */
+    NOTE_BYTES_MAX = 54,
     CHOKES = 32,
 };
 

@@ -55,7 +55,7 @@ static void send_to(const struct raft_group *g, int32_t node, enum quiesce_kind 
                                             .head = {head, sizeof(head)}});
 }
 
-/* ---- conditions ---- */
+/* ---- conditions for quiescing ---- */
 
 static bool is_settled(const struct raft_group *g, const struct raft_view *v)
 {
@@ -164,8 +164,9 @@ static void time_came(struct timer *t)
 
     raft_group_quiesce_end(g);
     if (g->serving) {
-        raft_group_quiesce_look(
-            g); /* now, together with the other groups, not at the next heartbeat */
+        /* Repeat the request to quiesce now, together with the other groups, instead of at the next
+         * heartbeat. */
+        raft_group_quiesce_look(g);
     }
     if (!g->is_quiesced) {
         raft_group_follow_deadline(g);

@@ -15,8 +15,9 @@ struct raft_message;
 
 /* Part of struct raft_group. */
 struct raft_group_restore {
-    uint64_t granted;   /* bit i: Raft's peer i has granted a pre-vote */
-    uint64_t all_up_us; /* since when the nodes of all awaited voters are alive; 0: one is down */
+    uint64_t granted; /* bit i: Raft's peer i has granted a pre-vote */
+    /* Since when the nodes of all awaited voters have been alive, or 0 if a node is down. */
+    uint64_t all_up_us;
     bool is_over;
     bool is_inconsistent; /* see replica_is_inconsistent() */
 };

@@ -23,7 +23,7 @@ enum {
 struct raft_window {
     int32_t node;
     size_t charged;      /* bytes in flight, and those granted to reads in progress */
-    struct list waiting; /* struct raft_group_read, oldest first */
+    struct list waiting; /* list of struct raft_group_read, oldest first */
 };
 
 struct raft_windows {
@@ -60,7 +60,7 @@ static struct raft_window *window_of(const struct raft_group *g, uint64_t replic
     return unused;
 }
 
-/* ---- charges ---- */
+/* ---- counting the bytes in flight ---- */
 
 static void charge(struct raft_charge *c, struct raft_window *w, size_t bytes)
 {

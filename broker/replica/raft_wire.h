@@ -10,9 +10,10 @@
 
 enum { RAFT_WIRE_BYTES_MAX = 1024, RAFT_WIRE_SLOWDOWN_MAX = 10 };
 
-/* The last truncation of a group's committed entries (replica_truncation.h). Zeroes: there was none. Needs feature level 5. */
+/* The last truncation of a group's committed entries (replica_truncation.h). All fields are 0 if
+ * there was none. Needs feature level 5. */
 struct raft_truncation {
-    uint32_t term;          /* of the configuration entry with which the group continued */
+    uint32_t term;          /* term of the first configuration entry after the truncation */
     uint32_t previous_term; /* term of the previous truncation */
     int64_t offset;         /* the records below this offset were kept */
 };
@@ -21,7 +22,8 @@ struct raft_truncation {
 struct raft_wire_note {
     struct raft_truncation truncation;
     int64_t delta; /* number of internal entries in the log before the first entry of the append */
-    int64_t append_ms; /* plog_stamp_at() of the entries; 0: not sent (needs feature level 1) */
+    /* plog_stamp_at() of the entries; 0 means not sent (needs feature level 1). */
+    int64_t append_ms;
     /* The leader's clock slowdown (raft_group_clock.c). 0 and 1 are not sent; higher values need feature level 1. */
     uint8_t slowdown;
 };
@@ -42,7 +44,7 @@ enum raft_notice_kind {
 };
 struct raft_wire_notice {
     enum raft_notice_kind kind;
-    uint64_t replica_id; /* of the sender */
+    uint64_t replica_id; /* the sender's replica id */
 };
 enum { RAFT_WIRE_NOTICE_BYTES = 9 };
 

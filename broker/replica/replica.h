@@ -28,7 +28,7 @@ struct replica_member {
 };
 
 struct replica_role {
-    int32_t leader; /* node id; -1: unknown */
+    int32_t leader; /* node id, or -1 if unknown */
     int32_t epoch;  /* leader epoch; never decreases */
     bool serving;   /* this replica is the leader and may serve requests */
 };
@@ -36,9 +36,9 @@ struct replica_role {
 /* The in-sync replicas, as the leader sees them. */
 struct replica_sync {
     int in_sync; /* number of in-sync voters, including the leader */
-    uint64_t ids
-        [REPLICA_COUNT_MAX]; /* their ids; a replica that Raft does not know yet is out of sync */
-    bool is_quiesced;        /* the set cannot change before the next moved() */
+    /* Ids of the in-sync voters; a replica that Raft does not know yet is out of sync. */
+    uint64_t ids[REPLICA_COUNT_MAX];
+    bool is_quiesced; /* the set cannot change before the next moved() */
 };
 
 bool replica_sync_has(const struct replica_sync *s, uint64_t replica_id);
@@ -111,7 +111,8 @@ struct replica_config {
     /* Called before old records are read for a new replica, or before any records after replica_throttle_set(). Returns true if the
      * read must wait for p->go(), and false if it may start at once. If the callback is NULL, nothing is throttled. */
     bool (*throttle)(void *context, struct replica_throttle *p);
-    const struct replica_truncation_hooks *truncation_hooks; /* NULL: the log is never truncated */
+    /* NULL if the log is never truncated. */
+    const struct replica_truncation_hooks *truncation_hooks;
     void *context;
 };
 
@@ -128,16 +129,17 @@ struct replica {
     bool persists_commit;
     struct replica_acks acks; /* the owner may set it at any time */
     /* Only on the leader of a replicated log. */
-    int64_t copied_end;      /* records below this offset are committed and on acks.copies disks */
-    int64_t probe_end;       /* end offset of the append whose commit renews the lease; 0: none */
-    uint64_t probe_us;       /* when it was appended */
-    uint64_t lease_until_us; /* until then acks=1 does not wait for the commit */
+    int64_t copied_end; /* records below this offset are committed and on acks.copies disks */
+    /* End offset of the append whose commit renews the lease, or 0 if there is none. */
+    int64_t probe_end;
+    uint64_t probe_us;       /* when the append that ends at probe_end was made */
+    uint64_t lease_until_us; /* until this time, acks=1 does not wait for the commit */
     void (*moved)(void *context, enum err e);
     void (*role_changed)(void *context);
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     bool (*throttle)(void *context, struct replica_throttle *p);
     const struct replica_truncation_hooks *truncation_hooks;
-    struct replica_truncation *truncation; /* NULL unless one is in progress */
+    struct replica_truncation *truncation; /* NULL unless a truncation is in progress */
     bool throttled;
     /* The replica lost its term and vote, and the others have a leader; reported through role_changed(). */
     bool wants_new_id;

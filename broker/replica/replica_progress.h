@@ -8,8 +8,9 @@
 
 struct replica_progress {
     uint64_t id; /* replica_id.h */
-    bool voter;  /* it is a voter, or was one before the membership change in progress */
-    int64_t end; /* its log end offset; -1: not known yet */
+    /* The replica is a voter, or was a voter before the membership change in progress. */
+    bool voter;
+    int64_t end; /* the replica's log end offset, or -1 if not known yet */
     /* Wall-clock times of the replica's last response, and of when it was last caught up. -1 if that has not happened under this leader. */
     int64_t last_response_ms, caught_up_ms;
 };

@@ -22,7 +22,7 @@ struct replica_watcher {
 struct replica_orders {
     const struct replica_watcher *watcher; /* must have static lifetime */
     bool enabled;                          /* the feature level allows takeovers */
-    uint32_t term; /* the term in which this replica must take over; 0: none */
+    uint32_t term; /* the term in which this replica must take over, or 0 if there is none */
     /* The term of the last forced recovery, whichever replica it chose; 0: there was none. From then on messages from replicas that
      * are not assigned are dropped. */
     uint32_t forced_term;
@@ -47,7 +47,7 @@ struct replica_stall {
     bool is_removed; /* this replica is no voter, and can only pass its log on (raft/tie_break.c) */
     bool disk_lags;  /* this replica leads, and the other voter has more entries on disk */
     uint32_t term;
-    uint32_t log_term; /* term of its last durable entry */
+    uint32_t log_term; /* term of this replica's last durable entry */
 };
 
 /* Returns true and fills `out` if the group is stalled. Returns false if Raft is stopped on this replica, or if, as far as this replica
@@ -57,9 +57,10 @@ bool replica_stall(struct replica *r, struct replica_stall *out);
 /* The values are sent to other nodes and must not change. */
 enum replica_condition {
     REPLICA_UNREACHABLE = 0,
-    REPLICA_FAILED = 1, /* offline: its disk has failed, or it has lost its term and vote */
+    /* The replica is offline: its disk has failed, or it has lost its term and vote. */
+    REPLICA_FAILED = 1,
     REPLICA_STARTING = 2,
-    REPLICA_DAMAGED = 3, /* it has lost the end of its log, and does not vote */
+    REPLICA_DAMAGED = 3, /* the replica has lost the end of its log, and does not vote */
     REPLICA_READY = 4,
     REPLICA_LEADING = 5,
 };
@@ -71,8 +72,10 @@ struct replica_state {
     uint32_t term;
     struct raft_bound last;
     int64_t end_offset;
-    bool is_essential; /* a grant would let it lead (raft_view.essential or .wins_tie_break) */
-    bool is_corrupt;   /* it has unreadable records, in a log that may be complete */
+    /* The replica could lead if the controller granted a takeover (raft_view.essential or
+     * .wins_tie_break). */
+    bool is_essential;
+    bool is_corrupt; /* the replica has unreadable records, although its log may be complete */
     /* The two voter sets of the replica's newest configuration. The second is the outgoing set during a joint configuration. */
     uint8_t voter_count[2];
     uint64_t voters[2][PARTITION_REPLICA_COUNT_MAX];

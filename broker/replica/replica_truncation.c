@@ -47,7 +47,7 @@ static void finish(struct replica *r)
     r->truncation_hooks->done(r->context);
 }
 
-/* ---- the replica that begins ---- */
+/* ---- the replica that starts the truncation ---- */
 
 /* The replica that begins the truncation is the only one whose log is certain to be complete. So it keeps all records if it cannot
  * truncate. */
@@ -104,7 +104,7 @@ static enum err lead(struct replica *r)
         return OK;
     }
     if (r->truncation->generation == 0) {
-        return ERR_AGAIN; /* after a restart, until replica_truncate() is called again */
+        return ERR_AGAIN; /* after a restart, wait until replica_truncate() is called again */
     }
     const struct plog_internal members = {
         .kind = INTERNAL_CONFIGURATION,

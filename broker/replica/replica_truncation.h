@@ -27,7 +27,7 @@ struct replica_truncation_hooks {
 };
 
 struct truncation_order {
-    int64_t offset; /* the new end */
+    int64_t offset; /* the new log end offset */
     int64_t
         generation; /* the log continues as a mirror of this generation (storage/plog_mirror.h) */
     /* The replicas that the metadata lists. They become the voters if a crash has left the log without its configuration. */
@@ -35,12 +35,14 @@ struct truncation_order {
     int member_count;
 };
 
-/* Call on the named replica until it returns OK. The log then has the generation, or does not end after the offset. If it cannot be
- * truncated there (storage/plog_discard.h), it gets the generation and keeps its records. ERR_AGAIN: the work is in progress, or the
- * replica is not an up-to-date voter yet. Can also fail with the errors of plog_append(). */
+/* Call on the named replica until it returns OK. The log then has the generation, or does not end
+ * after the offset. If it cannot be truncated there (storage/plog_discard.h), it gets the
+ * generation and keeps its records. Returns ERR_AGAIN if the work is in progress, or the replica is
+ * not an up-to-date voter yet. Can also fail with the errors of plog_append(). */
 enum err replica_truncate(struct replica *r, const struct truncation_order *order);
-/* Detects the exception to rule 4: both replicas of a pair have taken over, and only the second has truncated its log. Returns true on
- * the first replica, given the term of the partition's last takeover. That replica's log must not change until the other is back. */
+/* Detects the exception to SAFETY rule 4 above: both replicas of a pair have taken over, and only
+ * the second has truncated its log. Returns true on the first replica, given the term of the
+ * partition's last takeover. That replica's log must not change until the other is back. */
 bool replica_may_have_missed_truncation(const struct replica *r, int32_t takeover_term);
 /* Frees the state of a truncation in progress. replica.c calls it before the log is closed. */
 void replica_truncation_free(struct replica *r);
