@@ -27,9 +27,10 @@ struct backup_record {
 
 /* Whether the backups of two images can differ. The cost is proportional to the change and to the groups with settings. */
 bool backup_records_differ(const struct image *a, const struct image *b);
-/* ERR_NOMEM or ERR_LIMIT. */
+/* Writes the image's backup records to `out`. Can fail with ERR_NOMEM or ERR_LIMIT. */
 enum err backup_records_write(const struct image *image, struct buf *out);
-/* Takes the first record off *rest, which must not be empty. ERR_CORRUPT also for a record that no backup has; ERR_NOMEM. */
+/* Takes the first record off *rest, which must not be empty. Returns ERR_CORRUPT if the record is
+ * malformed or does not belong in a backup. Can also fail with ERR_NOMEM. */
 enum err backup_record_next(struct bytes *rest, struct arena *arena, struct backup_record *out);
 
 enum backup_verdict {

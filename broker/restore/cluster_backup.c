@@ -34,8 +34,8 @@ enum {
     METADATA_MS = 5000,
     METADATA_BYTES_PER_MS = 1000, /* a large registry is encoded and written less often */
     WRITER_CHECK_MS = 2000,
-    EAGER_US =
-        10 * 1000 * 1000, /* for so long a node without access reads the heartbeat more often */
+    /* For this long, a node without access to the store reads the heartbeat more often. */
+    EAGER_US = 10 * 1000 * 1000,
     RETRY_MS = 5000
 };
 
@@ -47,28 +47,29 @@ struct cycle {
         CYCLE_RUNNING,
         CYCLE_OUTDATED, /* running, but the metadata has changed, so the next run follows soon */
     } state;
-    char failure[OBJECT_WHY_BYTES]; /* empty: the last run succeeded */
+    char failure[OBJECT_WHY_BYTES]; /* empty if the last run succeeded */
 };
 
 struct cluster_backup {
     struct core *core;
     struct cycle heartbeat, snapshot;
-    struct store_claim claim; /* its task serves the heartbeat cycle */
-    uint64_t read_us,
-        written_us; /* when the heartbeat was last read and written; 0 makes that due */
+    struct store_claim claim; /* the claim's task also runs the heartbeat cycle */
+    /* When the heartbeat was last read and written; 0 makes the read or write due at once. */
+    uint64_t read_us, written_us;
     struct folder_release release;
-    struct offsets_collector collector; /* its task serves the whole snapshot cycle */
+    /* The collector's task also runs the whole snapshot cycle. */
+    struct offsets_collector collector;
 
-    const struct image *image; /* of the running snapshot */
+    const struct image *image; /* the image of the snapshot in progress */
     struct bytes name;
     enum backup_series series;
-    uint64_t hash,
-        written_hashes
-            [BACKUP_SERIES_COUNT]; /* of the running write, and the last of each series; 0: unknown */
+    /* The hash of the snapshot being written, and of the last snapshot of each series; 0 if
+     * unknown. */
+    uint64_t hash, written_hashes[BACKUP_SERIES_COUNT];
     size_t metadata_bytes;
     bool is_metadata_current;
     bool is_folder_empty;
-    bool had_access; /* at the end of the last heartbeat cycle */
+    bool had_access; /* the node had access to the store at the end of the last heartbeat cycle */
     int64_t written_ms;
 };
 

@@ -11,5 +11,5 @@ enum err cluster_backup_open(struct core *c);
 void cluster_backup_image_changed(struct core *c, const struct image *old);
 void cluster_backup_release(struct core *c);
 
-/* Why this node's last attempt failed, or NULL. On core 0. */
+/* Returns why this node's last heartbeat or snapshot failed, or NULL. Call it on core 0. */
 const char *cluster_backup_failure(const struct core *c);

@@ -28,9 +28,10 @@ struct bytes cluster_backup_key(struct arena *arena, struct bytes name, enum bac
 /* The time in the key of a backup of this series, or -1 for any other key. */
 int64_t cluster_backup_time(struct bytes key, enum backup_series series);
 
-/* BYTES_NULL if the arena is exhausted. */
+/* Encodes a message as an object. Returns BYTES_NULL if the arena is exhausted. */
 struct bytes cluster_file_write(struct arena *arena, const struct message_info *type,
                                 const void *message);
-/* `file` is untrusted, and *out points into it. ERR_CORRUPT, ERR_NOMEM, or ERR_UNSUPPORTED for a newer format. */
+/* Decodes an untrusted `file`; *out points into it. Fails with ERR_CORRUPT, ERR_NOMEM, or
+ * ERR_UNSUPPORTED for a newer format. */
 enum err cluster_file_read(struct bytes file, struct arena *arena, const struct message_info *type,
                            void *out);

@@ -5,7 +5,7 @@
 #include "broker/tiering/remote_list.h"
 
 struct folder_reader {
-    struct other_clusters clusters; /* has the task */
+    struct other_clusters clusters; /* also contains the reader's task */
     struct remote_folder_record folder;
 
     struct bytes owner; /* the content of the owner file, or null */
@@ -15,7 +15,7 @@ struct folder_reader {
     /* The results for one partition, valid until the next read. */
     bool has_manifest;
     struct remote_manifest manifest;
-    struct buf entries; /* struct remote_entry */
+    struct buf entries; /* array of struct remote_entry */
 
     /* Private. */
     task_step *done;
@@ -38,7 +38,7 @@ void folder_reader_serve(struct folder_reader *r, struct request *rq);
 /* Parses a folder's name, which must stay valid, into r->folder. A long topic name is truncated there. Returns false if the name is
  * invalid. */
 bool folder_reader_select(struct folder_reader *r, struct bytes name);
-/* Sets r->owner. */
+/* Reads the folder's owner file into r->owner. */
 void folder_reader_read_owner(struct folder_reader *r, task_step *done);
 /* Reads the partition's newest manifest, and if `wants_entries`, the names of all its objects. The task fails with ERR_CORRUPT or
  * ERR_UNSUPPORTED if that manifest cannot be used. */

@@ -7,7 +7,7 @@
 #include "broker/restore/other_clusters.h"
 #include "broker/tiering/remote_layout.h"
 
-/* Initially zero, apart from the task. */
+/* The state of the check. The caller initializes the task and zeroes the rest. */
 struct folder_release {
     struct other_clusters clusters;
 

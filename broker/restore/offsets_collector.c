@@ -239,7 +239,8 @@ static void groups_listed(struct task *t)
     next_groups(c);
 }
 
-/* Requests a run of groups that are all share groups, or all not. */
+/* Requests the offsets of the next groups. One request has either only share groups or only other
+ * groups. */
 static void next_groups(struct offsets_collector *c)
 {
     int32_t count = 0, node = image_broker_at(c->image, c->broker_at)->id;

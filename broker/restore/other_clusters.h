@@ -42,7 +42,7 @@ bool other_cluster_uses(const struct other_cluster *cluster,
                         const struct remote_folder_record *folder);
 
 struct folder_user {
-    const struct other_cluster *cluster; /* NULL: unknown */
+    const struct other_cluster *cluster; /* NULL if unknown */
     bool has_deleted; /* the cluster has deleted the topic, but not yet emptied the folder */
 };
 

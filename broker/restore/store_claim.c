@@ -153,7 +153,7 @@ static void observe(struct store_claim *claim)
         const struct image_broker *b = image_broker_at(c->image, i);
         int64_t process = store_process_of(c, b);
 
-        /* Apply that test to every broker's process, so that all nodes get the same result. */
+        /* Apply the test above to every broker's process, so that all nodes get the same result. */
         w->is_old |= b->epoch >= 0 && b->epoch < claim->read.metadata_offset && process != 0 &&
                      !lists_process(&claim->read, process);
     }

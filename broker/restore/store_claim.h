@@ -33,7 +33,7 @@ enum claim_step {
     CLAIM_RESTORING, /* adds the schemas of a newer snapshot */
 };
 
-/* Initially zero, apart from the task. */
+/* The state of the heartbeat check. The caller initializes the task and zeroes the rest. */
 struct store_claim {
     struct store_task store;
     bool is_writer;  /* as passed to store_claim_check() */

@@ -9,7 +9,7 @@
 
 enum {
     FIRST_READ_BYTES = 64 << 10,
-    MEMORY_SHARE = 4, /* a task may use this fraction of the node's memory */
+    MEMORY_SHARE = 4, /* a task may use 1/4 of the node's memory */
     ARENA_BYTES_MAX = 1 << 30,
 };
 

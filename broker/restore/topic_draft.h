@@ -5,7 +5,7 @@
 #include "schema/apply_restore.h"
 #include "schema/restore_remote_topic.h"
 
-/* Initially zero, apart from `arena`. */
+/* The topic to be restored. The caller sets `arena` and zeroes the rest. */
 struct topic_draft {
     struct arena *arena;
     struct apply_restore_request request;
@@ -21,9 +21,10 @@ struct topic_draft {
     int32_t limited_count; /* partitions for which cut_transactions_are_limited() holds */
 };
 
-/* Makes the draft have at least so many partitions. They are empty until they are added. ERR_NOMEM, or ERR_LIMIT for too many. */
+/* Grows the draft to at least `partition_count` partitions, which are empty until
+ * topic_draft_add(). Fails with ERR_NOMEM, or ERR_LIMIT if there are too many. */
 enum err topic_draft_grow(struct topic_draft *d, int64_t partition_count);
-/* Adds the reader's last result, and reorders its entries. ERR_NOMEM, ERR_LIMIT. */
+/* Adds the reader's last result, and reorders its entries. Can fail with ERR_NOMEM or ERR_LIMIT. */
 enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t partition);
 /* Adapts the topic to this cluster. First set the request's topic_id and folder_id, and its topic_name if there was no manifest.
  * `source` may be NULL. `replication_factor` is -1 unless the user chose one. The draft is incomplete if the arena is exhausted. */
