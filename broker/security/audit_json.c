@@ -85,7 +85,7 @@ static bool is_present(const struct field_info *f, int16_t version)
     return version >= f->first && version <= f->last;
 }
 
-/* NULL: the struct has no such field. */
+/* Returns NULL if the struct has no such field. */
 static const void *member(const struct struct_info *s, const uint8_t *object, const char *name)
 {
     for (int i = 0; i < s->field_count; i++) {
