@@ -52,7 +52,8 @@ struct plan {
     struct arena arena, scratch;
     struct buf unpacked;
     const struct image_topic *source;
-    struct subscription_version version; /* of the first record; a plan has only one */
+    /* The version of the first record; all records of a plan share it. */
+    struct subscription_version version;
     const struct sns_filter *filter;
     struct planned_record *records;
     int8_t *ack_types; /* of all acquired offsets, in order */

@@ -35,7 +35,7 @@ struct forward_batch {
     enum kafka_error error; /* the error of a write that can be retried */
     struct bytes problem;   /* explains `error` */
     struct bytes failure;   /* why the move task must fail, or null */
-    size_t bytes;           /* of the records being written; valid from the start */
+    size_t bytes;           /* size of the records being written; valid from the start */
 
     /* Private to forward_batch.c. */
     struct arena arena;

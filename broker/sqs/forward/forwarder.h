@@ -43,13 +43,13 @@ struct forward_losses {
 
 /* What a forwarder is waiting for. */
 enum forwarder_state {
-    FORWARDER_READY,     /* its turn in the event loop */
+    FORWARDER_READY,     /* waits for its turn in the event loop */
     FORWARDER_SLEEPING,  /* the end of a back-off, or of a pause for the rate limit */
     FORWARDER_STARTING,  /* the commit of the group's start offset */
     FORWARDER_FETCHING,  /* the share group, which acknowledges and acquires records */
     FORWARDER_QUEUED,    /* a share of the core's budget for writes */
     FORWARDER_SEARCHING, /* a search of a FIFO queue for records that it has already */
-    FORWARDER_SYNCING,   /* current metadata */
+    FORWARDER_SYNCING,   /* waits for current metadata */
     FORWARDER_WRITING,   /* the commit of the records in their queues */
     FORWARDER_COUNTING,  /* the number of messages that a move task has left */
     FORWARDER_REPORTING, /* the controller, which stores a move task's progress */
