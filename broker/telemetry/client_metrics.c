@@ -35,7 +35,7 @@ struct draft {
     struct arena arena;
     struct draft_point *points; /* room for CLIENT_POINTS_MAX */
     struct client_metrics *out;
-    double figures[FIGURE_COUNT], fallbacks[FIGURE_COUNT]; /* negative: not reported */
+    double figures[FIGURE_COUNT], fallbacks[FIGURE_COUNT]; /* negative means not reported */
 };
 
 /* ---- problems ---- */
