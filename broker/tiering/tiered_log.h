@@ -38,7 +38,7 @@ enum tiered_phase {
 enum tiered_work { WORK_LOAD, WORK_WRITE, WORK_SWEEP, WORK_REWRITE, WORK_COUNT };
 
 struct tiered_retry {
-    uint32_t failures; /* in a row */
+    uint32_t failures; /* consecutive failures */
     uint64_t since_us, due_us;
     char *why; /* NULL if there was no memory */
 };
@@ -96,7 +96,7 @@ struct tiered_session {
     bool is_owner_checked, is_store_checked; /* at least once in this session */
     bool is_folder_lost;                     /* the store has none of the published objects */
     struct remote_published attempted; /* the last manifest that this session has tried to write */
-    uint64_t fenced_hash;              /* of the last keys that were listed before a commit */
+    uint64_t fenced_hash;              /* hash of the last keys that were listed before a commit */
     /* The transactions that began before `stable` have ended before `end`. */
     struct {
         int64_t stable, end;
