@@ -17,8 +17,9 @@ enum { NODE_REPAIRING_STARTS_MAX = 100 };
 
 /* Fails with ERR_NOMEM or ERR_USAGE. options->config and options->env must outlive the node. */
 enum err node_new(const struct node_options *options, struct node **out);
-/* Blocks. ERR_EXISTS: another process uses the data directory. ERR_USAGE: a listener cannot be bound. Other errors come from the
- * disk. After an error, only node_free() may be called. */
+/* Blocks. Returns ERR_EXISTS if another process uses the data directory. Returns ERR_USAGE if a
+ * listener cannot be bound. Other errors come from the disk. After an error, only node_free() may
+ * be called. */
 enum err node_start(struct node *n);
 /* Starts the shutdown: the cores finish their work and exit their loops. Call it once, from any thread. */
 void node_stop_begin(struct node *n);
