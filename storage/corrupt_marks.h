@@ -13,7 +13,7 @@ struct plog;
 
 struct corrupt_marks {
     uint64_t due_us; /* when to compare the segments with their markers; 0: not needed */
-    uint32_t jobs;   /* in flight; each creates or removes one marker */
+    uint32_t jobs;   /* jobs in flight; each creates or removes one marker file */
 };
 
 /* Blocks. Reads the markers of a log that was just opened, and removes those without a segment. A failure logs a warning. */

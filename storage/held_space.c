@@ -135,7 +135,7 @@ uint64_t held_space_retry_us(const struct store *s)
     return held_space_is_reclaiming(s) ? (uint64_t)RECLAIM_RETRY_US : (uint64_t)RETRY_US;
 }
 
-/* -- the stores that free it -- */
+/* -- the stores that free space -- */
 
 bool held_space_is_short(const struct store *s)
 {

@@ -2,7 +2,7 @@
  *
  * VERIFIED  A loaded batch begins with the expected offset and its checksum matches; plog_load.c checks its leader epoch. Readers
  *           are sent this copy, never the file, whose pages the kernel may drop and read again.
- * PIECES    A piece is verified right after it was read, while it is in the processor's cache. Pieces also bound the kernel's
+ * PIECES    A piece is verified right after it was read, while it is in the CPU cache. Pieces also bound the kernel's
  *           read-ahead, which grows with the size of a read.
  * JUMPS     A jump (a random-access read) reads small pieces, and only the headers of larger batches between the index's sample and
  *           the wanted batch.

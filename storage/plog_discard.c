@@ -1,6 +1,6 @@
 /* storage/plog_discard.c: a truncation or a reset, which also rewinds state that normally only advances.
  *
- * Raft truncates only the last entries, which are in memory. This end may be old, so its place in the file is read first.
+ * Raft truncates only the last entries, which are in memory. Here the new end may be much older, so its position in the file is read first.
  */
 #include "storage/plog_discard.h"
 

@@ -20,8 +20,9 @@ struct plog_discard {
 int64_t plog_rewritten_end(const struct plog *l);
 /* Returns true if the log starts before `offset`, which plog_discard_from() requires. */
 bool plog_discard_keeps_records(const struct plog *l, int64_t offset);
-/* Removes all entries after the record before `offset`. ERR_AGAIN: call again later. ERR_USAGE: the offset is inside a batch, cannot be
- * read, or is not above plog_rewritten_end(). Can also fail with ERR_NOMEM and the errors of plog_truncate_index(). */
+/* Removes all entries after the record before `offset`. After ERR_AGAIN, call again later. Returns ERR_USAGE if
+ * the offset is inside a batch, cannot be read, or is not above plog_rewritten_end(). Can also fail with ERR_NOMEM
+ * and the errors of plog_truncate_index(). */
 enum err plog_discard_from(struct plog *l, int64_t offset, struct plog_discard *d);
 void plog_discard_release(struct plog_discard *d);
 /* Empties the log, which then starts at `offset`. Unless that is 0, the start has `term` and a higher index than any replica has at

@@ -22,7 +22,7 @@
 #include "storage/read_ahead.h"
 
 enum {
-    LOAD_BYTES_MAX = 1 << 20, /* unless one batch is larger */
+    LOAD_BYTES_MAX = 1 << 20, /* a single larger batch may exceed this limit */
     TURN_BYTES = 1 << 20,
     /* If a reader trails another by at most 1/FOLLOWER_PART of the cache, the next KEPT_LOADS loads stay cached for it. */
     FOLLOWER_PART = 2,

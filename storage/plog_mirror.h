@@ -22,7 +22,7 @@ int32_t plog_mirror_source_epoch(const struct plog *l);
 /* Returns the errors of plog_append_internal(). */
 enum err plog_append_mirror(struct plog *l, const struct mirror_entry *entry, int32_t term,
                             int64_t wall_ms, struct plog_appended *out);
-/* Like plog_append(), for batches that have their offsets already. Only the leader epoch is replaced. ERR_USAGE: the log is not in
- * MIRROR_LOG_COPYING, or the batches do not continue it without a gap. */
+/* Like plog_append(), for batches that have their offsets already. Only the leader epoch is replaced. Returns
+ * ERR_USAGE if the log is not in MIRROR_LOG_COPYING, or the batches do not continue it without a gap. */
 enum err plog_append_at(struct plog *l, struct bytes batches, int32_t leader_epoch,
                         int64_t append_time_ms, struct plog_appended *out);

@@ -85,7 +85,8 @@ struct remote_block {
     int64_t max_timestamp;
 };
 
-/* `tail` is the end of an object and contains at least its whole index. ERR_CORRUPT, or ERR_UNSUPPORTED for a newer format. */
+/* `tail` is the end of an object and contains at least its whole index. Can fail with ERR_CORRUPT, or with
+ * ERR_UNSUPPORTED for a newer format. */
 enum err remote_index_parse(struct bytes tail, struct remote_index *out);
 bool remote_summary_equal(const struct remote_summary *a, const struct remote_summary *b);
 

@@ -25,7 +25,7 @@ enum {
         64
         << 10, /* a step counts as at least this many bytes, because opening a small file costs about as much */
     FIRST_PASS_US = 60 * US_PER_S,
-    SAVE_US = 30 * US_PER_S, /* a crash loses this much of a pass */
+    SAVE_US = 30 * US_PER_S, /* how often the position is saved */
 };
 
 struct scrub_job {
@@ -208,7 +208,7 @@ static void take_result(struct store *s, struct scrub_job *x)
         return;
     }
     x->segment->unverified = x->segment->unverified && e != OK && !is_corrupt;
-    finish_segment(s, x); /* also if the file could not be opened */
+    finish_segment(s, x); /* the segment is skipped even if its file could not be opened */
     if (is_corrupt) {
         report(s, x);
     } else if (e == OK && x->segment->reported &&
@@ -452,7 +452,7 @@ uint64_t scrub_deadline_us(const struct store *s)
     return MIN(step_us, corrupt_marks_deadline_us(s));
 }
 
-/* -- what was found -- */
+/* -- queries about corrupt segments -- */
 
 static const struct segment *first_corrupt(const struct plog *l)
 {

@@ -6,7 +6,7 @@
  * LIFE     In memory only, and not replicated: a producer retries in order on a new connection. An entry is removed when the
  *          producer's first batch reaches the log, or when it expires like producer state.
  * LIMIT    REFUSED_MAX entries; the oldest makes room. Without memory nothing is remembered.
- * OWNER    struct producers. Zeroed is empty, and holds no memory.
+ * OWNER    struct producers. A zeroed struct is empty, and holds no memory.
  */
 #pragma once
 

@@ -32,8 +32,8 @@ bool transactions_is_empty(const struct transactions *t);
 /* Records a transactional batch, whose header has its final offset. A batch that is already known is skipped. On ERR_NOMEM the state is
  * unchanged. */
 enum err transactions_add(struct transactions *t, const struct batch_header *header);
-/* False if the log has reached TRANSACTIONS_REMEMBERED_MAX. A leader checks this before it appends a transaction's first batch.
- * Followers and recovery accept whatever the log has. */
+/* Returns false if the log has reached TRANSACTIONS_REMEMBERED_MAX. A leader checks this before it appends a
+ * transaction's first batch. Followers and recovery accept whatever the log has. */
 bool transactions_may_begin(const struct transactions *t);
 /* Records the marker that ends the producer's open transaction. Does nothing if none is open. On ERR_NOMEM the state is unchanged. */
 enum err transactions_end(struct transactions *t, const struct batch_header *marker, bool commit);

@@ -239,7 +239,7 @@ static void deferred_work(struct store_job *j)
     recovery_close_journal(r);
     x->journals_left = r->removal != OK;
     j->err = r->removal == ERR_IO ? fail(ERR_IO, "%s", r->full_why) : OK;
-    x->scratch.recovery = NULL; /* the core must not touch it */
+    x->scratch.recovery = NULL; /* the core must not touch the recovery state */
 }
 
 /* -- on the core -- */

@@ -49,12 +49,12 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
            (last->base_offset == base && last->bytes <= position);
 }
 
-/* recovery.c */
+/* -- defined in recovery.c -- */
 /* Queues a new checkpoint for a log that has journal entries. It durably replaces the old checkpoint before the journals are removed. If
  * that fails, the log fails. Blocks. Can fail with ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
 
-/* opening_scan.c */
+/* -- defined in opening_scan.c -- */
 /* Logs and counts corruption. The bytes are kept. */
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what);
 /* Adds the next batch to `g`, which is the last segment so far. Returns ERR_CORRUPT if the batch does not continue the log, or

@@ -2,7 +2,7 @@
  *
  * ALWAYS    Every entry is written, even if the file already reads the same. After a failed fsync the kernel marks pages clean that
  *           never reached the disk, and a restarted process still reads them. Only a new write gets them to the disk.
- * EXT4      There that is not enough. Blocks whose writeback failed stay marked as unwritten. Rewriting them stores the bytes but
+ * EXT4      On ext4 a new write is not enough. Blocks whose writeback failed stay marked as unwritten. Rewriting them stores the bytes but
  *           leaves the mark, so fsync succeeds and the data is lost with the page cache. So if the journals cover the end of a file,
  *           that part is truncated first and gets new blocks.
  * SYNC      The files stay open, and are synced in batches through the descriptors that wrote them (portion.h) before the journals

@@ -23,8 +23,8 @@ struct repairing {
     struct segment *segment;
     char path[ENV_PATH_BYTES];
     struct damage_place place;
-    int64_t target;       /* the search covers at least this offset, and READ_BYTES_MAX */
-    uint64_t limit;       /* bytes of the log in the file */
+    int64_t target; /* the search covers at least this offset and at least READ_BYTES_MAX bytes */
+    uint64_t limit; /* bytes of the log in the file */
     uint64_t limit_index; /* Raft index at `limit`; 0: unknown */
     int64_t delta;        /* internal entries before `entries` */
     struct segment_header_anew header;

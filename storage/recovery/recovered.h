@@ -131,6 +131,6 @@ void recovery_skip(struct recovered_log *log, size_t count);
  * ERR_NOMEM. Defined in raft_state.c. */
 enum err raft_recover_note(struct plog *l, const struct checkpoint *c, struct recovered_log *from);
 
-/* last_group.c: Blocks. Syncs the last group of writes in each journal. If that fails, a power failure can still lose them.
- * May return ERR_NOMEM. */
+/* Syncs the last group of writes in each journal. If that fails, a power failure can still lose these writes.
+ * Blocks. Can fail with ERR_NOMEM. Defined in last_group.c. */
 enum err recovery_save_last(struct store_recovery *r);
