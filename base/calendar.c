@@ -47,7 +47,8 @@ struct calendar_time calendar_from_ms(int64_t ms)
     int64_t day = floor_divide(ms, MS_PER_DAY);
     int second = floor_remainder(ms, MS_PER_DAY) / MS_PER_S;
     struct calendar_time t = {
-        .year = 1970 + (int)floor_divide(day * 400, DAYS_PER_400_YEARS) + 1, /* never too low */
+        /* This estimate is never too low. */
+        .year = 1970 + (int)floor_divide(day * 400, DAYS_PER_400_YEARS) + 1,
         .hour = second / 3600,
         .minute = second / 60 % 60,
         .second = second % 60,
@@ -58,7 +59,8 @@ struct calendar_time calendar_from_ms(int64_t ms)
     while (first_day(t.year, 1) > day) {
         t.year--;
     }
-    t.month = (int)(day - first_day(t.year, 1)) / 31 + 1; /* at most one too low */
+    /* This estimate is at most one month too low. */
+    t.month = (int)(day - first_day(t.year, 1)) / 31 + 1;
     t.month += first_day(t.year, t.month + 1) <= day;
     t.day = (int)(day - first_day(t.year, t.month)) + 1;
     return t;

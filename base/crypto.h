@@ -23,7 +23,8 @@ static inline struct bytes crypto_digest_view(const struct crypto_digest *d)
 
 size_t crypto_hash_bytes(enum crypto_hash hash);
 enum err crypto_hash(enum crypto_hash hash, struct bytes data, struct crypto_digest *out);
-/* Only for identifiers that others have defined: MD5 is not secure. ERR_UNSUPPORTED if OpenSSL's configuration forbids it. */
+/* MD5 is not secure, so use it only where an external protocol requires it. Returns ERR_UNSUPPORTED if OpenSSL's
+ * configuration forbids MD5. */
 enum err crypto_md5(struct bytes data, uint8_t out[16]);
 /* Like crypto_md5(), for the concatenation of the slices. */
 enum err crypto_md5_of_slices(const struct bytes *slices, size_t count, uint8_t out[16]);

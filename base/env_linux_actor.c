@@ -38,7 +38,8 @@ struct env_thread {
     struct env_job *deferred; /* the job to run before the next sleep */
     struct env_lane *lane;    /* the lane of `deferred` */
 
-    struct env_poller *poller; /* NULL: there is no second thread, and the rest is unused */
+    /* NULL if there is no second thread; the fields below are then unused. */
+    struct env_poller *poller;
     int standby; /* an epoll that watches the poller while no thread holds the actor */
     int alarm;
     uint64_t alarm_us;

@@ -8,7 +8,7 @@
 
 struct env_child {
     int process; /* process id; 0: none */
-    int output;  /* pipe from its standard output; readable also after it has exited */
+    int output;  /* pipe from the child's standard output; stays readable after the child exits */
 };
 
 /* Runs this program with `arguments` (its name first, NULL last). Standard input is /dev/null. Standard error is appended to

@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 
-/* Creates the file. Its path is /proc/self/fd/<*file> until it is closed. Sets *file to -1 and fails with ERR_IO. */
+/* Creates the file. Its path is /proc/self/fd/<*file> until it is closed. On failure, sets *file to -1 and returns ERR_IO. */
 enum err env_linux_memory_file(struct bytes content, int *file);
 /* Does nothing if `file` is -1. */
 void env_linux_memory_file_close(int file);

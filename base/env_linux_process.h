@@ -13,7 +13,7 @@ struct env_program {
     struct bytes input;
 };
 
-/* Blocks. ERR_NOT_FOUND unless `name` is an executable file, or the name of one in PATH. */
+/* Blocks. Returns ERR_NOT_FOUND unless `name` is an executable file, or the name of one in PATH. */
 enum err env_linux_program_check(const char *name);
 
 /* Returns once the program runs. An error means that it did not start. */

@@ -164,7 +164,7 @@ static enum err set_options(struct http_client *client, const struct step *step)
     (ok &= client->curl.easy_setopt(client->handle, option, value) == CURLE_OK)
     SET(CURLOPT_PROTOCOLS_STR, "http,https");
     SET(CURLOPT_URL, call->url);
-    if (chosen == OK) { /* these override the environment */
+    if (chosen == OK) { /* Java's proxy options override the environment */
         SET(CURLOPT_PROXY, proxy);
         SET(CURLOPT_NOPROXY, "");
     }

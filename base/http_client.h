@@ -28,7 +28,7 @@ struct http_call {
     const struct http_client_header *headers;
     uint32_t header_count;
     uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */
-    uint32_t timeout_ms;         /* for the whole request with its redirects; above 0 */
+    uint32_t timeout_ms;  /* limit for the whole request, including redirects; must be above 0 */
     const char *ca_file;  /* PEM file of trusted certificates; NULL uses the system's trust store */
     struct bytes ca_text; /* if not empty, PEM text that is used instead of ca_file */
 
@@ -50,12 +50,12 @@ struct http_client_response {
         body; /* set by the caller. The body is appended, up to the buffer's limit. NULL discards it. */
 };
 
-/* ERR_UNSUPPORTED, with advice in err_reason(), if libcurl is not installed or this build leaves it out. */
+/* Returns ERR_UNSUPPORTED, with advice in err_reason(), if libcurl is not installed or this build leaves it out. */
 enum err http_client_open(struct http_client **out);
 /* `client` may be NULL. */
 void http_client_close(struct http_client *client);
 
-/* ERR_USAGE unless this is a well-formed http or https URL. */
+/* Returns ERR_USAGE unless this is a well-formed http or https URL. */
 enum err http_client_check_url(struct http_client *client, const char *url);
 
 /* Sends one request. Returns OK for every complete response, whatever its status. err_reason() explains a failure and never

@@ -12,7 +12,7 @@ enum { JSON_NUMBER_BYTES_MAX = 1000, JSON_NUMBER_EXPONENT_DIGITS_MAX = 9 };
 int json_number_compare(struct bytes a, struct bytes b);
 /* True if the value has no fractional part. */
 bool json_number_is_whole(struct bytes text);
-/* False if the value is not whole, or its magnitude does not fit. */
+/* Returns false if the value is not whole, or its magnitude does not fit. */
 bool json_number_to_magnitude(struct bytes text, uint64_t *magnitude, bool *is_negative);
 double json_number_to_double(struct bytes text);
 

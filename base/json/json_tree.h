@@ -20,8 +20,8 @@ struct json_member;
 
 struct json_node {
     enum json_kind kind;
-    int32_t line;    /* on which the value begins, from 1 */
-    int32_t count;   /* of items or members; 0 in other kinds */
+    int32_t line;    /* line on which the value begins, counted from 1 */
+    int32_t count;   /* number of items or members; 0 for other kinds */
     bool is_true;    /* a boolean's value */
     bool is_integer; /* a number that is written without a fraction and an exponent */
     union {
@@ -42,14 +42,15 @@ struct json_member {
 
 struct json_tree_options {
     size_t bytes_max;
-    int32_t depth_max;    /* of arrays and objects; every walk over the tree recurses this deep */
-    bool allows_comments; /* as in C: line and block comments */
+    int32_t depth_max; /* deepest allowed nesting; every walk over the tree may recurse this deep */
+    bool allows_comments;    /* as in C: line and block comments */
     bool rejects_duplicates; /* a name that occurs twice in an object is an error */
     bool borrows_text;       /* the text outlives the tree, so it is not copied */
 };
 
-/* Parses one value of any kind, after an optional byte-order mark. ERR_MALFORMED, with the line and column in err_reason();
- * ERR_LIMIT; ERR_NOMEM. The tree takes at most about 32 bytes of the arena per byte of text. */
+/* Parses one value of any kind, after an optional byte-order mark. Fails with ERR_MALFORMED, with the line and
+ * column in err_reason(), or with ERR_LIMIT or ERR_NOMEM. The tree takes at most about 32 bytes of the arena per
+ * byte of text. */
 enum err json_tree_parse(struct arena *arena, struct bytes text,
                          const struct json_tree_options *options, const struct json_node **out);
 
@@ -61,7 +62,8 @@ struct bytes json_tree_string(const struct json_node *node);
 /* For messages: "null", "a boolean", "a number", "a string", "an array" or "an object". */
 const char *json_tree_kind_name(enum json_kind kind);
 
-/* Convert a number whose value is whole, however it is written (1.0, 1e3). False for another kind, or if it is out of range. */
+/* Convert a number whose value is whole, however it is written (1.0, 1e3). They return false if the node is not
+ * such a number or is out of range. */
 bool json_tree_to_i64(const struct json_node *node, int64_t *out);
 bool json_tree_to_u64(const struct json_node *node, uint64_t *out);
 /* The nearest double to a number; an infinity if it is too large. */
@@ -70,7 +72,7 @@ double json_tree_to_double(const struct json_node *number);
 /* A total order of values. Numbers are compared by their exact value (1 equals 1.0), and the order of members does not count. */
 int json_tree_compare(const struct json_node *a, const struct json_node *b);
 bool json_tree_equal(const struct json_node *a, const struct json_node *b);
-/* The order of `sorted`. */
+/* Compares member names in the order of json_node.sorted. */
 int json_tree_compare_names(struct bytes a, struct bytes b);
 
 /* How numbers with a fraction or an exponent are printed. */
@@ -83,7 +85,8 @@ enum json_number_style {
 struct json_tree_style {
     enum json_number_style numbers;
     bool sorts_names;
-    bool indents; /* one member or item per line, by two spaces; otherwise there is no whitespace */
+    /* Prints one member or item per line, indented by two spaces; if false, prints no whitespace. */
+    bool indents;
 };
 
 /* Appends the value, with strings escaped as Jackson does. Fails only as buf_add() does. */
