@@ -30,7 +30,7 @@ struct bytes acl_operations_text(struct arena *arena, uint32_t operations)
     return text;
 }
 
-/* Accepts DescribeConfigs, describe-configs and DESCRIBE_CONFIGS. 0: there is no such operation. */
+/* Accepts DescribeConfigs, describe-configs and DESCRIBE_CONFIGS. Returns 0 if there is no such operation. */
 static int find_operation(struct bytes text)
 {
     uint8_t letters[sizeof("IdempotentWrite")];

@@ -28,9 +28,10 @@ struct dead_letter {
     struct bytes message, history; /* may be null */
 };
 
-/* False if group, topic, partition or offset is missing or malformed. If a header is repeated, the last one wins. */
+/* Returns false if group, topic, partition or offset is missing or malformed. If a header is repeated, the last one wins. */
 bool dead_letter_parse(const struct consumed *record, struct dead_letter *out);
-/* False for the headers that a redriven record must not have: those of the dead letter, and id, delay and expiry. */
+/* Returns false for headers that a redriven record must not have: the dead-letter headers, and the id, delay and
+ * expiry headers. */
 bool dead_letter_keeps_header(struct bytes name);
 
 struct dead_letters {
@@ -38,15 +39,16 @@ struct dead_letters {
     struct bytes
         sqs_queue; /* the group's queue, if its dead letters go to an SQS queue; else empty */
     struct metadata_response_topic topic;
-    /* By partition number. `at` is the first pending offset, and `to` the end of the log when it was opened. */
+    /* Indexed by partition. `at` is the first pending offset, and `to` is the log end at the time of dead_letters_open(). */
     struct consumer_partition *partitions;
-    int64_t pending; /* when it was opened, including the records of other groups */
+    /* Pending records at the time of dead_letters_open(), including other groups' records. */
+    int64_t pending;
     int64_t missing; /* number of offsets without a record that dead_letters_read() skipped */
 };
 
 /* The name of the group's dead-letter topic; empty if it has none. */
 int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out);
-/* CLI_NOT_FOUND if the group has no dead-letter topic. */
+/* Returns CLI_NOT_FOUND if the group has no dead-letter topic. */
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out);
 
 /* Sets *out to whether this user has the permission on the topic. */

@@ -22,7 +22,7 @@ static const struct rewind_point *point_of(const struct group_rewind *r, struct 
 
 /* ---- before the recovery ---- */
 
-/* Leaves out the ends of the logs, which have no leader. */
+/* Loads only the committed offsets. Log end offsets are unavailable, because the partitions have no leader. */
 static enum err load_offsets(struct group_view *v, void *cli)
 {
     return group_view_offsets(cli, v);
@@ -94,7 +94,7 @@ int group_rewind_before(struct cli *c, struct group_rewind *r)
         return CLI_OK;
     }
     qsort(r->points, (size_t)r->point_count, sizeof(*r->points), group_place_compare);
-    c->argument_count = 0; /* the topics' names would select groups */
+    c->argument_count = 0; /* otherwise the topic arguments would act as a group filter */
     int exit = group_view_load_with(c, load_offsets, c, &v);
 
     c->argument_count = argument_count;

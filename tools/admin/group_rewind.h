@@ -11,7 +11,7 @@
 /* A partition that is about to be recovered. */
 struct rewind_point {
     struct group_place place;
-    int64_t end;   /* of the survivor's log */
+    int64_t end;   /* log end offset of the surviving replica */
     int32_t epoch; /* the highest leader epoch that is known from before the recovery */
 };
 
@@ -28,5 +28,5 @@ struct group_rewind {
 int group_rewind_before(struct cli *c, struct group_rewind *r);
 /* Puts the old offsets back, if the recovery does not take place. */
 void group_rewind_undo(struct cli *c, struct group_rewind *r);
-/* Raises those offsets again, as far as their records have survived. After a failure they stay as they are. */
+/* Moves the rewound offsets forward again, as far as their records have survived. On failure the offsets stay rewound. */
 void group_rewind_after(struct cli *c, struct group_rewind *r);

@@ -15,7 +15,7 @@ typedef struct streams_group_describe_response_subtopologies subtopologies;
 struct resolver {
     struct arena *arena;
     struct metadata_response metadata; /* topics sorted by name */
-    subtopologies subtopologies;       /* of the current group, sorted by id */
+    subtopologies subtopologies;       /* the current group's subtopologies, sorted by id */
 };
 
 static subtopologies subtopologies_of(const struct group_view_group *g)

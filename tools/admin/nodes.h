@@ -25,11 +25,11 @@ struct cluster_node {
     enum node_state state;
     const char *why;         /* the connection error for NODE_SILENT, else "" */
     struct bytes version;    /* empty: unknown, as for Kafka and for Weir before 0.2.0 */
-    int32_t leads, replicas; /* numbers of partitions that it leads and hosts */
-    int32_t behind;          /* number of its replicas that are out of sync */
-    int64_t bytes;           /* total size of its replicas; -1: unknown */
+    int32_t leads, replicas; /* numbers of partitions that the node leads and hosts */
+    int32_t behind;          /* number of the node's replicas that are out of sync */
+    int64_t bytes;           /* total size of the node's replicas; -1 if unknown */
     int64_t disk, disk_free; /* bytes; -1: unknown */
-    int64_t last_fetch_ms;   /* time of its last fetch of the metadata log; -1: unknown */
+    int64_t last_fetch_ms;   /* when the node last fetched the metadata log; -1 if unknown */
     /* The node's replicas if health_check_nodes() has found an inconsistent replica there, otherwise NULL. */
     const struct describe_log_dirs_response_result *with_inconsistent;
 };
@@ -46,7 +46,7 @@ struct cluster_nodes {
 
 /* Connects and loads the nodes. Prints any error and returns an exit code. */
 int cluster_nodes_load(struct cli *c, struct cluster_nodes *out);
-/* Also sets each node's `bytes`. That is slower, because brokers must measure every partition. */
+/* Like cluster_nodes_load(), and also sets each node's `bytes`. That is slower, because brokers must measure every partition. */
 int cluster_nodes_load_with_sizes(struct cli *c, struct cluster_nodes *out);
 /* Prints a warning for each fenced node, and returns their number. Metadata omits fenced nodes, so per-broker results lack them. */
 int cluster_report_fenced(struct cli *c);

@@ -14,14 +14,14 @@ struct redrive_buffer {
     struct redrive_sender *sender;
     struct arena arena;
     struct redrive_item *items;
-    struct batch_header batch; /* of the first dead letter */
+    struct batch_header batch; /* batch header of the first dead letter */
     int32_t count;
     size_t bytes;
 };
 
 void redrive_buffer_init(struct redrive_buffer *b, struct redrive_sender *sender);
 void redrive_buffer_deinit(struct redrive_buffer *b);
-/* Copies the item's records, or writes them at once. */
+/* Copies the item's records into the buffer, or writes them at once. */
 int redrive_buffer_add(struct redrive_buffer *b, struct redrive_item item);
-/* Call it before the position is stored, and before redrive_skip(). */
+/* Writes the buffered dead letters. Call before the position is stored, and before redrive_skip(). */
 int redrive_buffer_flush(struct redrive_buffer *b);

@@ -14,7 +14,7 @@ enum redrive_lock_state {
     REDRIVE_UNLOCKED,
     REDRIVE_SHARED,
     REDRIVE_EXCLUSIVE,
-    REDRIVE_LOCK_LOST, /* after a failure; nothing more may be written */
+    REDRIVE_LOCK_LOST, /* the lock was lost in a failure; nothing more may be written */
 };
 
 /* The caller sets the first two fields, and zeroes the others. */
@@ -24,14 +24,15 @@ struct redrive_lock {
 
     enum redrive_lock_state state;
     struct bytes member;
-    int32_t epoch; /* of the member; 0 if it has not joined */
+    int32_t epoch; /* member epoch; 0 before joining the group */
     uint64_t renew_at_us;
 };
 
 /* Gives up a shared lock, and then waits a limited time for conflicting runs. Release the lock even if this fails. */
 int redrive_lock_take(struct redrive_lock *l, enum redrive_lock_state wanted);
-/* Call it before each write, and write nothing if it fails. Most calls send no request. */
+/* Renews the lock. Call before each write, and write nothing if the renewal fails. Most calls send no request. */
 int redrive_lock_renew(struct redrive_lock *l);
-/* Call it if a write may still arrive. Conflicting runs then wait for the session to time out, as they do for a killed run. */
+/* Gives up the lock without leaving the group. Call this if a write may still reach the broker. Conflicting runs
+ * then wait for the session to time out, as they do for a killed run. */
 void redrive_lock_abandon(struct redrive_lock *l);
 void redrive_lock_release(struct redrive_lock *l);

@@ -43,7 +43,8 @@ struct redrive_query {
     struct producer_identity letter;
     enum redrive_match match;
     bool skips_cache;
-    /* Without a mark the caller writes with this identity, so the broker itself handles an uncommitted mark of the same variant. */
+    /* Set if the caller will write with this identity when no mark is found. The broker itself then handles an
+     * uncommitted mark of the same variant. */
     bool will_write;
 };
 

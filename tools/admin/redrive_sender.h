@@ -21,17 +21,17 @@ struct redrive_target {
     struct metadata_response_topic topic;
     bool may_be_queue;         /* the result of share_topic_may_be_queue() */
     struct producer *producer; /* NULL until the first write; redrive_target_close() frees it */
-    uint8_t *results;          /* of the last write, by partition */
+    uint8_t *results;          /* result of the last write, indexed by partition */
 };
 
 void redrive_target_close(struct redrive_target *t);
 
 /* Counts of dead letters, by outcome. */
 struct redrive_counts {
-    int64_t redriven; /* includes discarded ones */
+    int64_t redriven; /* includes discarded dead letters */
     int64_t gone;     /* the original record or its topic no longer exists */
     int64_t skipped;  /* could not be redriven */
-    int64_t repeated; /* another redrive had handled them */
+    int64_t repeated; /* already handled by another redrive */
 };
 
 /* The caller sets the first five fields, and zeroes the others. */
@@ -40,15 +40,15 @@ struct redrive_sender {
     const struct dead_letters *letters;
     struct arena *scratch; /* the caller resets it between dead letters */
     bool dry_run;          /* nothing is written, and every copy counts as stored */
-    int32_t
-        variant; /* of the producer ids; unless it is 0, the marks of other variants are ignored */
+    /* Variant of the producer ids (redrive_marks.h); unless it is 0, the marks of other variants are ignored. */
+    int32_t variant;
 
     struct redrive_counts counts;
     struct redrive_target dead_letter_topic;
-    bool has_ranges;          /* the cluster knows protocol/batch_copy_range.h */
-    bool commits_with_lock;   /* every coordinator knows protocol/redrive_member.h */
+    bool has_ranges;          /* the cluster supports protocol/batch_copy_range.h */
+    bool commits_with_lock;   /* every coordinator supports protocol/redrive_member.h */
     struct redrive_lock lock; /* the caller takes it; the sender renews, upgrades and releases it */
-    enum redrive_lock_state lock_to_retake; /* what redrive_commit() has released */
+    enum redrive_lock_state lock_to_retake; /* the lock that redrive_commit() has released */
     struct redrive_marks marks;
 };
 

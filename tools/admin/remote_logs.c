@@ -183,7 +183,8 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
         }
     }
     if (oldest != NULL) {
-        /* A cause may advise a trim, which must not be applied to the other partitions. */
+        /* If the partitions fail for different reasons, name the partition. Its error may advise a trim, which
+         * must not be applied to the other partitions. */
         struct bytes cause =
             !has_other_causes
                 ? oldest->failure

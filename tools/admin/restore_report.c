@@ -1,6 +1,6 @@
 /* tools/admin/restore_report.c: the table of `weir remote restore`.
  *
- * Refused things get rows too, so that a program can see which offsets are missing.
+ * Items that were refused get rows too, so that a program can see which offsets are missing.
  */
 #include "tools/admin/restore_report.h"
 

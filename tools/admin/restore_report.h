@@ -8,7 +8,7 @@ struct restore_report {
     struct cli_table *table;
     bool is_dry_run;
     int done, failed;
-    int exit; /* of the last failure */
+    int exit; /* exit code of the last failure */
 };
 
 /* A negative number is unknown or does not apply. */
@@ -31,7 +31,7 @@ struct restore_row {
 
 void restore_report_begin(struct restore_report *r, struct cli *c);
 void restore_report_add(struct restore_report *r, const struct restore_row *row);
-/* Counts one thing as done or failed, by its exit code. */
+/* Counts one item as restored or failed, according to its exit code. */
 void restore_report_count(struct restore_report *r, int exit);
 /* Prints the rows and returns the command's exit code. */
 int restore_report_end(struct restore_report *r);

@@ -147,7 +147,7 @@ void restore_release_ids(struct cli *c, struct bytes cluster)
     err_crumbs_reset();
 }
 
-/* `is_restored`: the snapshot was applied, or would be. */
+/* `is_restored` is true if the snapshot was applied, or would be applied without --dry-run. */
 static void warn_about_schemas(struct cli *c,
                                const struct restore_remote_snapshot_response *response,
                                bool is_restored)

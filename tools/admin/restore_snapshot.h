@@ -7,17 +7,18 @@
 /* What a cluster's metadata snapshot means for its topics. */
 struct snapshot_findings {
     bool has_schema_conflict;
-    /* The topics to which that cluster limited access with ACLs that this cluster lacks. */
+    /* The topics to which the old cluster limited access with ACLs that this cluster lacks. */
     struct restore_remote_snapshot_response_protections protections;
     bool exists;
     bool has_acls; /* false if the newest snapshot is missing, or is corrupt without --again */
 };
 
-/* Fails if a schema id or version of that cluster means another schema here. Changes nothing; returns an exit status. */
+/* Fails if a schema id or version of `cluster` means another schema here. Changes nothing; returns an exit status. */
 int restore_check_schemas(struct cli *c, struct bytes cluster);
 /* Like restore_check_schemas(). It also reserves the free schema ids if the restore would leave ids of its records unprotected. */
 int restore_reserve_ids(struct cli *c, struct bytes cluster);
-/* Ends that reservation, if there is one. Call it when all topics and schemas are restored. A failure is only a warning. */
+/* Ends the reservation made by restore_reserve_ids(), if any. Call it when all topics and schemas are restored. A
+ * failure is only a warning. */
 void restore_release_ids(struct cli *c, struct bytes cluster);
 /* Reads the snapshot, and warns about missing schemas. Changes nothing; returns an exit status. */
 int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapshot_findings *out);
@@ -25,5 +26,5 @@ int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapsho
  * because the request failed. */
 bool restore_metadata(struct restore_report *r, struct bytes cluster,
                       struct snapshot_findings *out);
-/* The offsets of consumer groups and share groups in the topics that were restored from this cluster. */
+/* Restores the offsets of consumer groups and share groups in the topics that were restored from `cluster`. */
 void restore_offsets(struct restore_report *r, struct bytes cluster);

@@ -21,13 +21,13 @@
 
 enum {
     RECEIVE_MESSAGES = 10,
-    /* Messages that were received often take turns with newer ones, so a few newer ones do not prove that the others are done. */
+    /* A partition is done after this many messages in a row that are newer than the redrive. A few would prove
+     * nothing, because the queue alternates between often-received messages and newer ones. */
     NEWER_MESSAGES_MAX = 2 * RECEIVE_MESSAGES,
     HIDE_MS = 5 * 60 * 1000,
     SETTLE_RECEIPTS_MAX = 1000,
-    WRITE_WITHIN_US =
-        HIDE_MS / 2 *
-        US_PER_MS, /* after the receive; later, another run could soon receive the messages */
+    /* Time limit for writing, counted from the receive; after that, another run could soon receive the messages. */
+    WRITE_WITHIN_US = HIDE_MS / 2 * US_PER_MS,
     SCRATCH_BYTES_MAX = 256 << 20,
     KEPT_BYTES_MAX = 64 << 20,
 };
@@ -36,9 +36,9 @@ enum {
 enum { SETTLE_DELETE = 0, SETTLE_SHOW = 1, SETTLE_UNDO = 2 };
 
 enum message_state {
-    MESSAGE_UNWANTED, /* its receive will be undone */
-    MESSAGE_WANTED,   /* it is to be moved; after an error, its receive is undone too */
-    MESSAGE_IN_DOUBT, /* it may have a copy, so its receive must count */
+    MESSAGE_UNWANTED, /* the receive will be undone */
+    MESSAGE_WANTED,   /* the message is to be moved; after an error, the receive is undone */
+    MESSAGE_IN_DOUBT, /* the message may have been copied, so the receive is not undone */
     MESSAGE_DELETED,
 };
 
@@ -56,9 +56,9 @@ struct mover {
     struct metadata_response_topic source; /* the queue that the dead letters return to */
     struct producer *producer;
     struct redrive_marks marks;
-    bool has_ranges; /* the cluster knows protocol/batch_copy_range.h */
+    bool has_ranges; /* the cluster supports protocol/batch_copy_range.h */
     uint64_t variant;
-    struct producer_identity last; /* of the last dead letter that was written */
+    struct producer_identity last; /* identity of the last dead letter that was written */
     int64_t stored_at; /* the offset of the last batch; -1 if the queue did not store it */
     struct compression *compression;
     struct buf unpacked;
@@ -71,7 +71,7 @@ struct mover {
     /* The current receive. */
     struct arena scratch;
     uint64_t received_us;
-    bool has_unsettled_move; /* see QueueReceive */
+    bool has_unsettled_move; /* an unfinished move task may have copied some messages already */
     int32_t state_epoch, count;
     struct received messages[RECEIVE_MESSAGES];
 };
@@ -155,8 +155,9 @@ static struct bytes move_id_of(struct mover *m, const struct consumed *record)
                         move_id_number(record->offset, record->timestamp_ms, m->state_epoch));
 }
 
-/* The copy is a new message for retention, and only the queue's own group gets it. It has no sender, because the queue would believe
- * an administrator, who cannot tell whether that name was checked. */
+/* Builds the copy of a dead letter. The copy gets a new timestamp, and only the queue's own group receives it. The
+ * sender header is dropped: the queue would trust it from an administrator, who cannot tell whether the name was
+ * verified. */
 static enum err make_copy(struct mover *m, const struct consumed *record, int32_t partition,
                           struct producer_record *out)
 {

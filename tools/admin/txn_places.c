@@ -118,7 +118,7 @@ static void take_partition(struct txn_places *out, const struct cluster_offset *
     }
 }
 
-/* Grows out->at by the number of producers in the response. False if out of memory. */
+/* Grows out->at by the number of producers in the response. Returns false if out of memory. */
 static bool grow(struct cli *c, struct txn_places *out,
                  const struct describe_producers_response *rs)
 {

@@ -52,24 +52,24 @@ struct api_request {
 extern const struct api_route api_routes[];
 extern const int api_route_count;
 
-/* api_read.c, api_write.c */
+/* ---- api_read.c, api_write.c ---- */
 int api_read_records(struct api_request *r);
 int api_write_records(struct api_request *r);
-/* api_activity.c */
+/* ---- api_activity.c ---- */
 int api_topic_traffic(struct api_request *r);
 int api_queue_traffic(struct api_request *r);
 int api_clients(struct api_request *r);
-/* api_permissions.c, api_topics.c, api_settings.c */
+/* ---- api_permissions.c, api_topics.c, api_settings.c ---- */
 int api_permissions(struct api_request *r);
 int api_topic_summaries(struct api_request *r);
 int api_setting_descriptions(struct api_request *r);
-/* api_subjects.c, api_schemas.c */
+/* ---- api_subjects.c, api_schemas.c ---- */
 int api_subject_list(struct api_request *r);
 int api_subject(struct api_request *r);
 int api_schema_uses(struct api_request *r);
 int api_schema_referrers(struct api_request *r);
 int api_schema_add(struct api_request *r);
-/* api_cluster.c */
+/* ---- api_cluster.c ---- */
 /* Connects, and loads metadata with the running brokers and no topics. */
 int api_load_brokers(struct cli *c, struct metadata_response *m);
 /* Like cli_table_end_partly(), for a table with rows from each running broker. The result is partial if any broker is down. */

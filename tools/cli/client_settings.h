@@ -24,7 +24,7 @@ enum err client_settings_add(struct cli *c, struct bytes name, struct bytes valu
 int client_settings_read(struct cli *c, struct bytes path);
 /* Returns BYTES_NULL if the setting is not set. */
 struct bytes client_settings_get(const struct cli *c, const char *name);
-/* False if a newer setting of the same name overrides this one. */
+/* Returns false if a newer setting of the same name overrides this one. */
 bool client_setting_is_in_force(const struct cli *c, const struct client_setting *setting);
 
 /* Fills c->security, once: loads certificates and credentials. Prints its errors and returns an exit code. */

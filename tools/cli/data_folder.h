@@ -3,7 +3,7 @@
 
 #include "tools/cli/cli.h"
 
-/* Like mkdir -p. Errors as env_mkdir(). */
+/* Like mkdir -p. Returns the errors of env_mkdir(). */
 enum err create_folders(struct cli *c, struct bytes path);
 /* Like create_folders(), for a data directory. Prints any error and returns an exit code. */
 int make_folders(struct cli *c, struct bytes path);

@@ -219,7 +219,7 @@ static void settings(void)
     settings_of(group_info, GROUP_CONFIG_KEY_COUNT);
 }
 
-/* -- the sample -- */
+/* -- the sample configuration -- */
 
 static void sample(void)
 {

@@ -150,7 +150,7 @@ int profile_read(struct cli *c, const struct profile_file *f, struct bytes name)
     return CLI_OK;
 }
 
-/* BYTES_NULL if the variable is not set or empty. */
+/* Returns BYTES_NULL if the variable is not set or empty. */
 static struct bytes variable(const char *name)
 {
     const char *value = getenv(name);

@@ -26,7 +26,7 @@
 int profiles_load(struct cli *c, struct profile_file *out);
 /* Replaces the file atomically. Only its owner can read it. */
 int profiles_save(struct cli *c, const struct profile_file *f);
-/* CLI_NOT_FOUND if the file has no such profile. */
+/* Returns CLI_NOT_FOUND if the file has no such profile. */
 int profiles_require(struct cli *c, const struct profile_file *f, struct bytes name);
 /* Adds the settings of the profile's properties file, if it has one, to c->settings. */
 int profile_read_properties(struct cli *c, const struct profile_file *f, struct bytes name);

@@ -1,4 +1,4 @@
-/* tools/client/change_attempts.c: decides what the attempts of one request for the controller add up to.
+/* tools/client/change_attempts.c: determines the outcome of a controller request that was sent more than once.
  *
  * REPEAT   Settings (also APPEND and SUBTRACT), quotas, ACLs, passwords, reassignments, feature levels, restores of snapshots,
  *          reclaims and token renewals give the same result when they are sent twice. CreateDelegationToken makes a second token;
@@ -31,7 +31,8 @@ struct results {
     int32_t len;
 };
 
-/* Only the values in its results remain valid: the next attempt overwrites the response. */
+/* An attempt that got NOT_CONTROLLER, so its outcome is unknown. Only the values in its results stay valid, not
+ * the pointers, because the next attempt overwrites the response. */
 struct open_attempt {
     struct open_attempt *next;
     struct results results;
@@ -190,7 +191,7 @@ static const struct metadata_response_topic *topic_in(const struct metadata_resp
 
 /* ---- verdicts ---- */
 
-/* What one open attempt did to one result. The highest verdict of all attempts counts. */
+/* Whether an attempt with an unknown outcome applied one item of the request. The highest verdict of all attempts counts. */
 enum verdict { NOT_APPLIED, UNKNOWN, APPLIED };
 
 static enum verdict verdict_on_creation(const struct change_attempts *a,

@@ -1,4 +1,4 @@
-/* tools/client/change_attempts.h: decides what the attempts of one request for the controller add up to.
+/* tools/client/change_attempts.h: determines the outcome of a controller request that was sent more than once.
  *
  * NOT_CONTROLLER leaves the outcome open, because the next controller may or may not find the change in its log. client_do() then
  * sends the request again, and the new response may reject the change only because it has been made. Such an error becomes a success
@@ -15,7 +15,7 @@ struct change_attempts {
     struct arena *arena;
     const struct api_info *api;
     const void *request;
-    void *response;                /* of the latest attempt */
+    void *response;                /* response to the latest attempt */
     int64_t wall_ms;               /* when the latest attempt was sent */
     struct open_attempt *open;     /* the attempts that got NOT_CONTROLLER; NULL: none */
     struct metadata_response then; /* the topics before the first attempt, or zero if unknown */
@@ -30,8 +30,9 @@ bool change_is_validate_only(const struct change_attempts *a);
 struct string_array change_topics_before(const struct change_attempts *a);
 struct string_array change_topics_after(const struct change_attempts *a);
 
-/* Call after each response. Returns ERR_AGAIN if it has NOT_CONTROLLER, so that the request must be sent again; or ERR_NOMEM. */
+/* Call after each response. Returns ERR_AGAIN if the response has NOT_CONTROLLER and the request must be sent
+ * again. Can fail with ERR_NOMEM. */
 enum err change_note_response(struct change_attempts *a);
-/* Corrects the final response of a request that was sent again. Returns ERR_CLOSED if the outcome is unknown and the response has
- * no message field to say so; or ERR_NOMEM. */
+/* Corrects the final response of a request that was sent again. Returns ERR_CLOSED if the outcome is unknown and
+ * the response has no message field to say so. Can also fail with ERR_NOMEM. */
 enum err change_conclude(const struct change_attempts *a);

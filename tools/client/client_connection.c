@@ -183,8 +183,8 @@ enum err client_connect(struct client *c, struct client_connection *conn)
                           e == OK ? channel_log_in(&conn->channel, client_deadline_us(c, 0)) : e);
 }
 
-/* A listener with SASL closes the connection at the first request without a login, and says nothing. But it lists its mechanisms
- * when it is asked for an unknown one. Returns ERR_CLOSED if that is not the reason. */
+/* Checks whether the broker closed the connection because it requires a SASL login. Such a listener gives no
+ * error, but lists its mechanisms when asked for an unknown one. Returns ERR_CLOSED if no login is required. */
 static enum err explain_closing(struct client *c, struct client_connection *conn,
                                 struct arena *arena)
 {

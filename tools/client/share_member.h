@@ -30,6 +30,7 @@ void share_member_init(struct share_member *m, struct env *env, struct client *c
 /* Leaves the group if the coordinator can be reached. Otherwise the member's session times out. */
 void share_member_deinit(struct share_member *m);
 
-/* Sends a heartbeat if one is due. Joins again if the group has dropped the member. ERR_AGAIN: the coordinator is unavailable,
- * and a later call tries again. ERR_UNSUPPORTED: it refused the member. Others as client_do(). */
+/* Sends a heartbeat if one is due, and joins again if the group has dropped the member. Returns ERR_AGAIN if the
+ * coordinator is unavailable; a later call tries again. Returns ERR_UNSUPPORTED if the coordinator refused the
+ * member. Can also return the errors of client_do(). */
 enum err share_member_maintain(struct share_member *m, uint64_t now_us);

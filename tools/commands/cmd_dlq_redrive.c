@@ -245,7 +245,7 @@ static int add_letter(struct redrive *r, const struct consumed *record,
     if (!dead_letter_is_chosen(&r->choice, letter)) {
         return keep(r, record);
     }
-    if (r->discards) { /* the discard counts only once the earlier dead letters are kept */
+    if (r->discards) { /* write the buffered dead letters before counting this discard */
         CLI_TRY(redrive_buffer_flush(&r->buffer));
         return drop(r, record, NULL);
     }

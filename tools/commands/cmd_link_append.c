@@ -18,7 +18,8 @@
 enum {
     SCRATCH_BYTES_MAX = 1 << 30,
     SECTION_LINES_MAX = 1 << 20,
-    LARGE_LINE_BYTES = 64 << 10, /* such a record may have fitted into its topic only compressed */
+    /* A record this large may fit into the topic only when compressed. */
+    LARGE_LINE_BYTES = 64 << 10,
 };
 
 /* FILE.progress has these numbers, each in 8 bytes. */
@@ -30,14 +31,14 @@ struct appending {
     struct arena scratch;
     struct producer *producer;
     const char *folder, *progress_name;
-    uint64_t hash; /* of the topic's id and the file's lines */
+    uint64_t hash; /* hash of the topic's id and the file's lines */
     int64_t line_count, appended;
 
-    int64_t line;           /* the current one, counted from 0 */
-    int64_t first_missing;  /* the topic has the lines before this one */
+    int64_t line;           /* the current line, counted from 0 */
+    int64_t first_missing;  /* the first line that the topic does not have yet */
     int64_t section_line;   /* the first line of the current section */
     int64_t section_offset; /* the partition's end before the section; -1: it has not begun */
-    int32_t partition;      /* of the section that this run is sending; -1: none yet */
+    int32_t partition;      /* partition of the section being sent; -1 before the first section */
 };
 
 /* ---- the file and its progress ---- */
@@ -56,7 +57,8 @@ static enum err parse_line(struct appending *a, struct bytes line, struct record
     return OK;
 }
 
-/* A link copies no schema that only the saved records use, and both clusters may have given out its id. */
+/* Checks that the file's schema ids mean the same on this cluster. A link does not copy a schema that only the
+ * saved records use, and both clusters may have assigned that schema's id. */
 static enum err check_schemas(const struct appending *a, struct bytes path)
 {
     if (cli_has(a->cli, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) ||
@@ -138,7 +140,7 @@ static enum err write_progress(struct appending *a, int64_t offset)
 
 struct earlier_run {
     struct producer_identity identity;
-    int64_t seen_end; /* after its last batch, every offset up to this one still has its record */
+    int64_t seen_end; /* end of the gapless run of records after the earlier run's last batch */
 };
 
 static enum err note_record(void *earlier, const struct consumed *r, const struct consumed *none)
@@ -251,7 +253,8 @@ static enum err append_locked(struct appending *a, struct bytes path)
 
     e = e == OK ? flush(a) : e;
     a->appended = producer_outcome(a->producer)->sent;
-    /* The topic is a mirror, so the file must stay usable for the other cluster. */
+    /* The topic is a read-only mirror. Remove the progress file, so that the records can still be appended on the
+     * other cluster. */
     if (is_first_run && a->appended == 0 &&
         producer_outcome(a->producer)->error == KAFKA_POLICY_VIOLATION) {
         (void)env_unlink(a->cli->env,

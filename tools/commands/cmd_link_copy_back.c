@@ -16,9 +16,9 @@ enum { ARENA_BYTES_MAX = 256 << 20 };
 
 struct returning_partition {
     struct producer_identity identity;
-    int64_t from;    /* the offset here of the first record that the source lacks */
-    int64_t missing; /* the number of those records */
-    int64_t foreign; /* the source's new records that match none here */
+    int64_t from;    /* local offset of the first record that the source lacks */
+    int64_t missing; /* number of records that the source lacks */
+    int64_t foreign; /* number of new records on the source that match no local record */
 };
 
 struct returning_topic {

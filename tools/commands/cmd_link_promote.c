@@ -158,7 +158,8 @@ static int print_current(struct cli *c, struct describe_links_response_link *lin
     return CLI_OK;
 }
 
-/* Returns null if a promotion needs only time and a quiet source. */
+/* Returns what prevents a promotion. Returns null if the promotion only has to wait until writes to the source
+ * stop and are copied. */
 static struct bytes obstacle_of(struct cli *c, const struct describe_links_response_link *link)
 {
     if (bytes_equal(link->state, BYTES("ended"))) {
@@ -313,7 +314,7 @@ int command_link_failover(struct cli *c)
 
     CLI_TRY(link_connect(c));
     orphan_topics_plan_release(c, &release);
-    /* The link of an orphan may be missing, or may lack the topic. */
+    /* Skip the preview if there are orphan topics (orphan_topics.h): their link may be missing, or may lack the topic. */
     if (release.topics.len == 0 &&
         (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
         CLI_TRY(print_current(c, &link));

@@ -203,9 +203,10 @@ struct catching_up {
     struct link_wait wait;
     struct cli *cli;
     bool has_stopped;
-    bool has_records;  /* the mirrors have caught up */
-    int64_t listed_ms; /* when the step `topics` had last succeeded, as the mirrors caught up */
-    int64_t round_ms;  /* when that step succeeded next; 0: not yet */
+    bool has_records; /* the mirrors have caught up */
+    /* The last success of the link's step `topics` at the time when the mirrors caught up. */
+    int64_t listed_ms;
+    int64_t round_ms; /* the first success of the step `topics` after listed_ms; 0 until then */
 };
 
 /* Under load the lag is rarely zero, so it is enough that the records from before the wait have been copied. */

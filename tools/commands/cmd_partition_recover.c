@@ -142,7 +142,7 @@ static int add_row(struct recovery *r, const struct metadata_response_topic *top
     }
     enum status status = not_needed ? ELECTING : NO_SURVIVOR;
 
-    /* A plan that is refused names a survivor only if that replica has not been filled. */
+    /* A plan that is refused names a survivor only if that replica has not finished copying the partition. */
     const bool is_unfilled =
         p->error_code == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE && p->weir_survivor >= 0;
 
@@ -184,7 +184,7 @@ static int plan(struct recovery *r)
     return CLI_OK;
 }
 
-/* NULL if the plan has none. */
+/* Returns the replica to recover from, or NULL if the plan names no such replica. */
 static const struct elect_leaders_response_replica *survivor_of(const struct recovery_row *row)
 {
     for (int32_t i = 0; i < row->plan->weir_replicas.len; i++) {

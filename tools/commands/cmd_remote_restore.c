@@ -24,7 +24,7 @@ struct restore {
     int64_t replicas;
     uint32_t history;
     struct restore_report report;
-    struct snapshot_findings snapshot; /* without --all, of `checked_cluster` */
+    struct snapshot_findings snapshot; /* without --all, describes `checked_cluster` */
     struct bytes checked_cluster;
 };
 

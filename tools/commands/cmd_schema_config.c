@@ -121,7 +121,8 @@ static int configure(struct cli *c, struct registry_client *r)
 
     CLI_TRY(read_change(c, &settings[LEVEL], &changes[LEVEL]));
     CLI_TRY(read_change(c, &settings[MODE], &changes[MODE]));
-    /* The level cannot change in a read-only mode. So such a mode is entered last, and left first. */
+    /* The compatibility level cannot be changed in a read-only mode. So change the level before entering such a
+     * mode, and after leaving it. */
     size_t first = bytes_starts_with(changes[MODE].value, BYTES("READONLY")) ? LEVEL : MODE;
     CLI_TRY(apply(c, r, subject, &settings[first], changes[first]));
     CLI_TRY(apply(c, r, subject, &settings[1 - first], changes[1 - first]));

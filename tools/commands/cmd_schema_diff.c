@@ -82,7 +82,7 @@ static int load_side(struct cli *c, struct registry_client *r, struct side *side
                : cli_fail(c, CLI_REFUSED, "cannot print the schema: %s", err_reason());
 }
 
-/* ---- for people ---- */
+/* ---- human-readable output ---- */
 
 static void print_side(const struct cli *c, const char *mark, const struct side *side)
 {
@@ -136,7 +136,7 @@ static void print_text(const struct cli *c, const struct comparison *m)
     print_verdict(c, "Forward compatible (the old schema reads new data)", &m->forward);
 }
 
-/* ---- for programs ---- */
+/* ---- machine-readable output ---- */
 
 static struct bytes lines_json(struct arena *arena, const struct line_diff *diff)
 {

@@ -23,7 +23,7 @@ struct listing {
     struct cli *cli;
     struct registry_client *registry;
     struct subject_list subjects;
-    struct version_list *live, *all; /* for each subject */
+    struct version_list *live, *all; /* one list per subject, without and with deleted versions */
     bool reads_deleted;              /* the current batch fills `all` instead of `live` */
     ARRAY_OF(struct row) rows;
     size_t first_row;

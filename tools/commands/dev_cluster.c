@@ -30,7 +30,7 @@ struct dev_node {
     struct env_child child;
     const char *arguments[ARGUMENTS_MAX];
     const char *log;
-    uint64_t again_us; /* when to restart it; 0 while it runs */
+    uint64_t again_us; /* when to restart the node; 0 while it runs */
 };
 
 struct dev_nodes {

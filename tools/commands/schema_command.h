@@ -18,5 +18,5 @@ struct bytes schema_indented(struct arena *arena, const struct schema *schema);
 void schema_print_text(FILE *out, struct bytes text);
 /* A cell for a subject. Unlike cli_cell(), it escapes control characters also for -o name. */
 void schema_subject_cell(const struct cli *c, struct cli_table *t, struct bytes subject);
-/* Whether the output is for people. */
+/* Returns true if the output format is human-readable. */
 bool schema_prints_text(const struct cli *c);

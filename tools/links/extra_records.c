@@ -32,7 +32,7 @@ struct search {
     ARRAY_OF(struct marker) markers; /* after `stable`, sorted by producer and offset */
     int64_t copy_back_id;            /* this producer's records came from the new cluster */
     int64_t counts[EXTRA_KINDS];
-    struct saved_file file; /* zeroed: only count */
+    struct saved_file file; /* if zeroed, records are counted but not saved */
     enum extra_kind written;
 };
 
@@ -224,7 +224,7 @@ static enum err fill_file(struct saved_file *f)
     return search_topic(CONTAINER_OF(f, struct search, file));
 }
 
-/* The names begin with the topic's id and the time of the failover. */
+/* Saves records to a file whose name begins with the topic's id and the time of the failover. */
 static enum err save_file(const struct reversal_plan *x, struct bytes directory,
                           enum extra_kind kind, int64_t *count, struct bytes *path)
 {

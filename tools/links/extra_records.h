@@ -12,7 +12,8 @@
 enum extra_kind { EXTRA_COMMITTED, EXTRA_UNFINISHED, EXTRA_OLDER, EXTRA_KINDS };
 
 enum err extra_records_count(const struct reversal_plan *x, int64_t counts[EXTRA_KINDS]);
-/* Writes them durably to files below `directory`, in the form of `weir consume -o jsonl`, and sets the paths, which live in the old
- * cluster's command arena. It creates no file for no records, and leaves out those that an earlier run has saved there. */
+/* Writes the extra records durably to files below `directory`, in the form of `weir consume -o jsonl`, and sets
+ * the paths, which live in the old cluster's command arena. Creates no empty files, and leaves out the records
+ * that an earlier run has saved there. */
 enum err extra_records_save(const struct reversal_plan *x, struct bytes directory,
                             int64_t counts[EXTRA_KINDS], struct bytes paths[EXTRA_KINDS]);

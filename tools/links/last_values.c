@@ -55,7 +55,7 @@ static enum err rebuild(struct key_table *t, size_t capacity)
     return OK;
 }
 
-/* 0: the record has no key of this pass. */
+/* Returns the hash of the record's key, or 0 if the record has no key that this pass covers. */
 static uint64_t hash_of(const struct key_table *t, const struct consumed *r)
 {
     const uint64_t hash = r == NULL || r->key.at == NULL ? 0 : MAX(bytes_hash(r->key, t->seed), 1U);

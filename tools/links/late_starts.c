@@ -68,7 +68,7 @@ static void warn(struct cli *c, const struct describe_links_response_mirror *m,
     }
 }
 
-/* `m` is from before the starts were listed. */
+/* Warns if the mirror still has records that its source has deleted. `m` must have been fetched before `starts`. */
 static void warn_kept(struct cli *c, const struct describe_links_response_mirror *m,
                       const struct cluster_offset *starts, int32_t count)
 {

@@ -3,6 +3,6 @@
 
 #include "tools/links/link_view.h"
 
-/* Prints one warning for each such topic of the link in the command's arguments, and for each whose start is not known. If the
- * arguments name topics, it checks only those. */
+/* Prints a warning for each mirror whose log start differs from the source's or is unknown. The command's
+ * arguments name the link, and may select topics. */
 void link_warn_late_starts(struct cli *c);

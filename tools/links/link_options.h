@@ -8,7 +8,8 @@
 #include "tools/links/link_view.h"
 
 struct link_options {
-    /* What was not given has the value that changes nothing. Files that the properties name are embedded. */
+    /* The request built from the options. An option that was not given leaves its setting unchanged. Files that
+     * the properties name are embedded. */
     struct alter_link_request link;
     const struct client_setting *source_settings; /* the lines of --source-config */
 };

@@ -14,7 +14,8 @@ enum { LEVEL_WITH_LINKS = 3, LEVEL_WITH_TRUNCATION = 5 };
 
 /* ---- requests ---- */
 
-/* *may_follow: the node has not joined its cluster yet, or the cluster may be about to raise its level. */
+/* Sets *may_follow if the level may be reached soon: the node has not joined its cluster yet, or the cluster may
+ * be about to raise its level. */
 static enum err query_level(struct cli *c, int level, bool *is_supported, bool *may_follow)
 {
     struct api_versions_request rq;

@@ -11,7 +11,7 @@
 
 /* Does the connected cluster have the feature level for links? Kafka and older versions of Weir would close the connection. */
 enum err link_is_supported(struct cli *c, bool *out);
-/* Does the cluster have the level for truncating a mirror? */
+/* Sets *out to whether the cluster's feature level allows truncating a mirror. */
 enum err link_can_truncate(struct cli *c, bool *out);
 /* Connects, and fails unless the cluster supports links. It waits for a cluster that has just started. */
 int link_connect(struct cli *c);
@@ -19,7 +19,7 @@ int link_connect(struct cli *c);
 /* Describes one link, or all if `name` is null. Prints nothing. A refusal is in out->error_code. */
 enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool with_status,
                     struct describe_links_response *out);
-/* Does the link exist that the command's first argument names? */
+/* Returns true if the link named by the command's first argument exists. */
 bool link_exists(struct cli *c);
 /* Waits until the broker knows a link that was just created, so that the next request finds it. */
 void link_await(struct cli *c);
@@ -56,9 +56,9 @@ bool link_mirror_has_ended(const struct describe_links_response_mirror *m);
 
 /* The lag of a topic or a link. A figure is unknown if it is unknown for any partition. */
 struct link_lag {
-    int64_t records;        /* the sum */
-    int64_t ms;             /* the maximum */
-    int64_t contact_age_ms; /* the maximum */
+    int64_t records;        /* sum over the partitions */
+    int64_t ms;             /* maximum over the partitions */
+    int64_t contact_age_ms; /* maximum over the partitions */
 };
 
 struct link_lag link_mirror_lag(const struct describe_links_response_mirror *m);
@@ -68,7 +68,7 @@ struct link_lag link_total_lag(const struct describe_links_response_link *link);
 struct bytes link_mirror_message(struct arena *arena,
                                  const struct describe_links_response_mirror *m);
 
-/* Says that topics are being promoted, and how to cancel that. Null if none is. */
+/* Returns a note that topics are being promoted, and how to cancel that. Returns null if no topic is being promoted. */
 struct bytes link_promotion_note(struct arena *arena,
                                  const struct describe_links_response_link *link);
 

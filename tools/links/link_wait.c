@@ -23,7 +23,7 @@ static void show_progress(const struct cli *c, struct bytes text, int64_t waited
         return;
     }
     if (c->terminal_err) {
-        /* Line wrapping is off while it is written. */
+        /* The escape sequences turn line wrapping off while the line is written. */
         (void)fprintf(stderr, "\r\033[K\033[?7lwaiting: %.*s\033[?7h",
                       BYTES_ARG(bytes_slice(text, 0, TERMINAL_TEXT_BYTES)));
     } else {

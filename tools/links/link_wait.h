@@ -11,6 +11,6 @@ struct link_wait {
     int64_t waited_ms; /* set before each call of pending() */
 };
 
-/* Waits for the link that the command's first argument names. Sets *out to its last status, in c->arena. Prints its errors and returns
- * an exit code. CLI_CHECK: the time is over, and *out is set. */
+/* Waits for the link that the command's first argument names. Sets *out to its last status, in c->arena. Prints
+ * its errors and returns an exit code. On timeout, returns CLI_CHECK and still sets *out. */
 int link_wait(struct cli *c, struct link_wait *w, struct describe_links_response_link *out);

@@ -14,7 +14,7 @@ struct topic_side {
     const struct cluster_offset *starts, *ends;
 };
 
-/* Loads the topic and the offsets of all its partitions into `arena`. ERR_NOT_FOUND: the topic does not exist. */
+/* Loads the topic and the offsets of all its partitions into `arena`. Returns ERR_NOT_FOUND if the topic does not exist. */
 enum err topic_side_load(struct cli *c, struct arena *arena, struct bytes name,
                          struct topic_side *out);
 enum err topic_side_refresh_ends(struct topic_side *s, struct arena *arena);
@@ -23,8 +23,8 @@ enum err topic_side_stable_ends(const struct topic_side *s, struct arena *arena,
                                 const struct cluster_offset **out);
 
 enum partition_reading {
-    READ_EVERYTHING, /* also aborted records and transaction markers */
-    READ_RECORDS,    /* also aborted records */
+    READ_EVERYTHING, /* includes aborted records and transaction markers */
+    READ_RECORDS,    /* includes aborted records, but no markers */
     READ_COMMITTED,  /* the range must end at or before the last stable offset */
 };
 
@@ -40,7 +40,7 @@ struct partition_cursor {
     bool has_record, has_ended;
 };
 
-/* For reading one side alone. Close the cursor even if it failed to open. */
+/* Opens a cursor to read only one side. Close the cursor even if this fails. */
 enum err partition_cursor_open(struct partition_cursor *c, int32_t partition);
 /* Afterwards the cursor has a record or has ended. Clear `has_record` to get the next one. */
 enum err partition_cursor_fill(struct partition_cursor *c);
@@ -54,7 +54,7 @@ enum err partition_pair_walk(int32_t partition, struct partition_cursor a,
                                                const struct consumed *b),
                              void *context);
 
-/* Names the first field in which two records differ, such as "value". NULL: they are equal. */
+/* Names the first field in which two records differ, such as "value". Returns NULL if they are equal. */
 const char *records_difference(const struct consumed *a, const struct consumed *b);
 
 /* The producer id with which `weir link copy-back` appends the records of `origin` to another cluster, after its offset `from`. */

@@ -135,7 +135,7 @@ enum err reversal_compare_topic(struct reversal *r, struct reversed_topic *t,
     return OK;
 }
 
-/* The new cluster's groups matter only if this one gets its positions back from them. */
+/* Loads the groups. The new cluster's groups are needed only if the old cluster will copy their offsets. */
 static enum err load_groups(struct reversal *r, const struct reversal_plan *x)
 {
     const bool needs_new =
@@ -238,7 +238,7 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
         link_find_mirror(&r->reverse, t->mirror->name);
     const bool is_pair = own != NULL && uuid_equal(own->source_topic_id, t->mirror->topic_id);
     const bool is_original = own == NULL || uuid_equal(own->topic_id, t->mirror->source_topic_id);
-    /* A mirror that is being truncated has a message. */
+    /* A mirror that is being truncated has a status message, so one without a message has not been checked yet. */
     const bool is_unchecked =
         own != NULL && link_mirror_is(own, "reversing") && own->message.len == 0;
     struct reversal_plan x;
@@ -291,7 +291,8 @@ int reversal_prepare(struct reversal *r)
                             BYTES_ARG(t->mirror->name), err_reason());
         }
     }
-    /* Once the link copies in the new direction, what only this cluster has is its own. */
+    /* Skip the comparison once the reverse link is copying. From then on, ACLs and quotas that only the old
+     * cluster has are local ones. */
     return r->reverse.name.at == NULL || r->reverse.ended
                ? reversal_rights_plan(r->old, r->new, &r->forward, &r->options.link, &r->rights)
                : CLI_OK;

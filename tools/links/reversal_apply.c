@@ -48,7 +48,8 @@ static int make_read_only(struct reversal *r)
             .kept_ends = r->topics[i].kept_ends,
             .ended_ms = m->state_ms,
             .end_offsets = int64_array_new(arena, m->partitions.len)};
-        /* The broker compares only offsets. Zeros make it stop a topic whose records differ at equal offsets. */
+        /* The broker compares only end offsets. If the records differ at equal offsets, send zeros so that the
+         * broker stops the mirror. */
         for (int32_t k = 0; k < topic->end_offsets.len; k++) {
             topic->end_offsets.at[k] =
                 r->topics[i].action == REVERSAL_CONTINUE || r->topics[i].is_longer

@@ -8,7 +8,7 @@
 
 enum { MEMBERS_WAIT_MS = 60000, RETRY_MS = 1000 };
 
-/* A user who may describe the cluster can list all groups. */
+/* Returns true if the group was listed but the user may not describe it. Describe on the cluster is enough to list all groups. */
 static bool is_hidden(const struct group_view_group *g)
 {
     return g->error == KAFKA_GROUP_AUTHORIZATION_FAILED;
@@ -18,7 +18,7 @@ int reversal_groups_load(struct cli *c, struct group_view *out)
 {
     const int argument_count = c->argument_count;
 
-    c->argument_count = 0; /* the link's name would select a group */
+    c->argument_count = 0; /* otherwise the link's name would act as a group filter */
     int exit = group_view_load(c, GROUP_VIEW_OFFSETS, out);
 
     c->argument_count = argument_count;

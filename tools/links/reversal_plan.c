@@ -93,7 +93,7 @@ static enum err include_aborted(const struct topic_side *new, struct arena *scra
 }
 
 struct common_prefix {
-    int64_t end; /* after the last equal batch; 0: none */
+    int64_t end; /* offset after the last equal batch; 0 if there is none */
     bool has_ended, allows_gaps;
 };
 
@@ -192,7 +192,7 @@ bool reversal_was_copied(const struct partition_reversal *p, const struct consum
     return was_copied;
 }
 
-/* For a partition that was copied faithfully up to its common end. */
+/* Finds the transactions that were open at the common end. The partition must be identical on both clusters up to that offset. */
 static enum err find_open_transactions(const struct reversal_plan *x, int32_t i, bool is_compacted,
                                        struct arena *arena)
 {
@@ -223,7 +223,8 @@ static enum err count_record(void *count, const struct consumed *record,
     return OK;
 }
 
-/* Has the new cluster compacted its own records, so long after it took over that a tombstone can have expired? */
+/* Sets *out if the old cluster could miss a tombstone: the new cluster has compacted records written since the
+ * failover, and enough time has passed for a tombstone to expire. */
 static enum err may_miss_tombstones(const struct reversal_plan *x, int32_t i, bool *out)
 {
     const int64_t copied = copy_end(x, i);
@@ -243,7 +244,7 @@ static enum err may_miss_tombstones(const struct reversal_plan *x, int32_t i, bo
     return OK;
 }
 
-/* Asks each leader of the old topic, the first time that a partition must be truncated. */
+/* Loads x->rewritten_ends from the leaders of the old topic, the first time that a partition must be truncated. */
 static enum err load_rewritten_ends(struct reversal_plan *x, struct arena *arena)
 {
     const struct describe_links_request rq = {.rewritten_topic = x->old.topic.name};
@@ -371,7 +372,7 @@ static enum err compare_settings(struct reversal_plan *x, struct arena *arena, b
     return OK;
 }
 
-/* Kafka Streams deletes the records of these topics when it has processed them, and nothing else ever would. */
+/* Kafka Streams deletes the records of a repartition topic once it has processed them. Nothing else ever deletes them. */
 static bool is_repartition_topic(struct bytes name)
 {
     return bytes_ends_with(bytes_slice(name, 1, SIZE_MAX), BYTES("-repartition"));

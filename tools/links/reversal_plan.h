@@ -17,7 +17,7 @@ struct partition_reversal {
     int64_t new_end;      /* the log's end after the reversal; 0: it is emptied */
     int64_t removed_from; /* the first offset that the reversal may remove */
     int64_t kept_end;     /* records below this offset stay, whatever the new cluster deletes */
-    struct open_transaction *open; /* at common_end; NULL: not known */
+    struct open_transaction *open; /* transactions that are open at common_end; NULL if unknown */
     size_t open_count;
 };
 
@@ -27,19 +27,20 @@ struct reversal_plan {
     const struct describe_links_response_mirror *mirror; /* as the new cluster describes it */
     /* The old cluster's mirror if it has stopped, and otherwise NULL. */
     const struct describe_links_response_mirror *stopped;
-    bool can_truncate; /* feature level 5; otherwise a topic that differs is deleted */
+    bool can_truncate; /* true from feature level 5 on; if false, a topic that differs is deleted */
 
-    bool is_compacted; /* on the old cluster */
+    bool is_compacted; /* the old cluster compacts the topic */
     bool can_continue; /* nothing is truncated or deleted */
     bool has_gap;      /* the new cluster has deleted records that follow a truncated partition */
-    int32_t
-        emptied_count; /* partitions that lose, from their start, records that both clusters have */
-    bool rewinds;      /* some partition gets records again that both clusters have */
-    int64_t tombstone_ms;         /* the lower delete.retention.ms of the two */
+    /* Number of partitions that are emptied although their first records are on both clusters. */
+    int32_t emptied_count;
+    bool rewinds; /* some partition must copy records again that both clusters already have */
+    int64_t tombstone_ms;         /* the lower delete.retention.ms of the two clusters */
     int64_t kept_offsets;         /* how many offsets before older_end stay on the old cluster */
     struct bytes shorter_setting; /* a setting by which the new cluster keeps less; may be null */
-    struct bytes local_settings;  /* overrides that no link copies, each after ", " */
-    int64_t *rewritten_ends;      /* by partition; it can be truncated only above this offset */
+    /* Topic overrides that links do not copy; each item begins with ", ". */
+    struct bytes local_settings;
+    int64_t *rewritten_ends; /* per partition: truncation is possible only above this offset */
     struct partition_reversal *partitions;
 };
 

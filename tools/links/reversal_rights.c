@@ -8,7 +8,8 @@
 #include "protocol/acl_origin.h"
 #include "schema/describe_client_quotas.h"
 
-/* A step that has succeeded once may have failed since, when its source was lost. */
+/* Returns true if this step of the link skipped something or has only ever failed. A failure after a success is
+ * ignored, because losing the source causes that. */
 static bool was_incomplete(const struct describe_links_response_link *forward, const char *name)
 {
     const struct describe_links_response_step *step = link_find_step(forward, name);

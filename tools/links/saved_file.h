@@ -1,6 +1,6 @@
 /* tools/links/saved_file.h: a series of files with one record per line, in which no line is repeated.
  *
- * A command that runs again may find some of the same records and some others. It never changes a file, and adds one for the others.
+ * A command that runs again may find some of the same records and some others. It never changes a file, and adds a file for the new records.
  * Memory is 16 bytes for each line of the earlier files.
  */
 #pragma once
@@ -15,13 +15,14 @@ struct saved_file {
     struct bytes folder, prefix, suffix;
     enum err (*fill)(struct saved_file *f); /* prints each line, and calls saved_file_end_line() */
 
-    FILE *to;          /* during fill() */
-    struct bytes path; /* of the series' last file, in the command's arena; null if there is none */
-    bool has_others;   /* the folder has a file with this suffix and another prefix */
+    FILE *to; /* the stream that fill() prints to */
+    /* Path of the last file of the series, in the command's arena; null if there is none. */
+    struct bytes path;
+    bool has_others; /* the folder has a file with this suffix and another prefix */
 
     /* Private. */
     struct buf known, pending;
-    size_t line_start; /* in `pending` */
+    size_t line_start; /* position of the current line in `pending` */
     uint64_t position;
     int64_t number;
     int file;

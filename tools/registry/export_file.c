@@ -16,7 +16,7 @@ enum {
 
 /* ---- writing ---- */
 
-/* Empty if the scope has nothing to keep. */
+/* Returns the line with a scope's settings, or an empty text if there is nothing to save. */
 static struct bytes scope_line(struct arena *arena, const struct registry_scope *scope)
 {
     if (scope->config.at == NULL && scope->mode.at == NULL && scope->highest_id == 0) {

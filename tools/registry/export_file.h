@@ -11,9 +11,9 @@
 
 #include "protocol/registry/client/registry_contents.h"
 
-/* Passes the file to emit() in pieces. Returns its error, or ERR_NOMEM. */
+/* Passes the file to emit() in pieces. Returns the error of emit(), or ERR_NOMEM. */
 enum err export_file_write(const struct registry_contents *contents,
                            enum err (*emit)(void *context, struct bytes piece), void *context);
-/* Adds the file's lines to `contents`. A byte-order mark, CRLF and empty lines are accepted.
- * ERR_MALFORMED, with the line in err_reason(); ERR_LIMIT; ERR_NOMEM. */
+/* Adds the file's lines to `contents`. A byte-order mark, CRLF and empty lines are accepted. Returns
+ * ERR_MALFORMED, with the line in err_reason(). Can also fail with ERR_LIMIT or ERR_NOMEM. */
 enum err export_file_read(struct bytes text, struct registry_contents *contents);

@@ -16,7 +16,7 @@ struct line_diff {
     bool has_changes;
 };
 
-/* The result is a shortest one up to LINE_DIFF_EDITS_MAX changed lines. Beyond that, everything from the first to the last
- * difference counts as replaced. ERR_NOMEM. */
+/* The result is a shortest one up to LINE_DIFF_EDITS_MAX changed lines. Beyond that, everything from the first to
+ * the last difference counts as replaced. Can fail with ERR_NOMEM. */
 enum err line_diff_make(struct arena *arena, struct bytes before, struct bytes after,
                         struct line_diff *out);

@@ -10,7 +10,7 @@
 #include "protocol/registry/wire_format.h"
 #include "protocol/varint.h"
 
-enum { SUBJECT_BYTES_MAX = 256 }; /* a topic's name and "-value" */
+enum { SUBJECT_BYTES_MAX = 256 }; /* room for a topic name and "-value" */
 
 /* One key or value. */
 struct part {
@@ -64,7 +64,7 @@ static enum err convert(struct record_encoder *e, const struct part *p, struct b
     return OK;
 }
 
-/* If the text does not fit as a string either, the error is that of the text as JSON. */
+/* Encodes the text as JSON, or else as the content of a JSON string. If both fail, returns the error of the first attempt. */
 static enum err convert_text(struct record_encoder *e, const struct part *p, struct bytes text)
 {
     struct bytes trimmed = bytes_trim(text);
@@ -97,7 +97,7 @@ static size_t identifier_len(const struct part *p, struct bytes encoded)
     return (size_t)(r.at - encoded.at);
 }
 
-/* Moves the identifier into the record's header for it, if there is one. */
+/* Moves the schema identifier from the prefix into the record's schema id header, if the record has that header. */
 static enum err move_to_header(struct arena *arena, const struct part *p, struct record_json *r)
 {
     int32_t at = r->header_count - 1;

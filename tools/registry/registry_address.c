@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-/* 0 unless the text begins with http:// or https://. */
+/* Returns the length of a leading http:// or https://, or 0 if there is none. */
 static size_t scheme_len(struct bytes text)
 {
     const struct bytes plain = BYTES("http://"), secure = BYTES("https://");

@@ -15,8 +15,9 @@
 enum { REGISTRY_URLS_MAX = 8 };
 
 struct registry_address {
-    int url_count;                        /* 0: the cluster's own registry */
-    struct bytes urls[REGISTRY_URLS_MAX]; /* of one registry; without a login and a final slash */
+    int url_count; /* 0: the cluster's own registry */
+    /* URLs of one registry, without credentials or a trailing slash. */
+    struct bytes urls[REGISTRY_URLS_MAX];
     /* the Authorization header's value; null without a login */
     struct bytes authorization;
     const char *ca_file; /* NULL: the system's trust store */

@@ -20,10 +20,10 @@ struct cached_schema {
     const struct schema *schema;
     int32_t id;      /* 0 after a look-up by GUID */
     int32_t version; /* 0 unless it was looked up by subject */
-    bool is_denied;  /* with ERR_NOT_FOUND: the user may not read it */
+    bool is_denied;  /* set with ERR_NOT_FOUND if the user may not read the schema */
 };
 
-/* `registry` must outlive the cache. ERR_NOMEM. */
+/* `registry` must outlive the cache. Can fail with ERR_NOMEM. */
 enum err registry_cache_new(struct registry_client *registry, struct registry_cache **out);
 /* `cache` may be NULL. */
 void registry_cache_free(struct registry_cache *cache);

@@ -9,8 +9,8 @@
 
 struct registry_connection;
 
-/* With `is_extra`, a connection to the cluster has its own client instead of c->client. `address` must outlive the connection.
- * Errors as client_new() and http_client_open(). */
+/* With `is_extra`, a connection to the cluster has its own client instead of c->client. `address` must outlive the
+ * connection. Returns the errors of client_new() and http_client_open(). */
 enum err registry_connection_open(struct cli *c, const struct registry_address *address,
                                   bool is_extra, struct registry_connection **out);
 void registry_connection_close(struct registry_connection *conn);

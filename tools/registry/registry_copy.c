@@ -15,7 +15,7 @@ enum { ALREADY_DELETED = 40406 };
 struct run {
     struct registry_copy *copy;
     struct copy_plan plan;
-    const struct copy_step *steps;  /* of the current batch */
+    const struct copy_step *steps;  /* steps of the current batch */
     bool is_complete;               /* nothing has stopped the copy */
     struct registry_progress whole; /* reports a batch's progress as part of the whole stage */
     size_t done_before, total;
@@ -88,7 +88,8 @@ static enum err take_addition(void *context, size_t index, const struct registry
     int32_t id = -1;
 
     if (call->status != REGISTRY_OK) {
-        /* If the number still means another schema there, nothing may refer to it or delete it. */
+        /* If this version number still has another schema in the destination, the copy must not reference or
+         * delete that version. */
         return registry_contents_find(run->plan.to, v->subject, v->version) != NULL
                    ? registry_expect_ok(run->copy->to, call, v->subject)
                    : note_refusal(run, call, v->subject, v->version);
@@ -128,7 +129,7 @@ static enum err take_deletion(void *context, size_t index, const struct registry
                               run->steps[index].v->version);
 }
 
-/* batch.count is the number of all steps. */
+/* Sends the steps, with one batch per reference depth. The caller sets batch.count to the total number of steps. */
 static enum err run_by_depth(struct run *run, const struct copy_step *steps,
                              struct registry_batch batch)
 {
@@ -202,7 +203,8 @@ static enum err reserve_id(struct run *run, const struct copy_scope *s)
 
 /* ---- settings ---- */
 
-/* A null mode removes the scope's own. `force` keeps Confluent from erasing soft-deleted versions when it enters IMPORT mode. */
+/* Builds the request that sets a scope's mode, or removes it if `mode` is null. `force` keeps Confluent from
+ * erasing soft-deleted versions when it enters IMPORT mode. */
 static void set_mode(struct arena *arena, struct bytes scope, struct bytes mode,
                      struct registry_call *call)
 {
@@ -270,7 +272,7 @@ static enum err prepare_mode(void *context, size_t index, struct arena *arena,
     return OK;
 }
 
-/* No reply stops this batch, so that the other scopes get their modes back. */
+/* An error reply does not stop this batch, so that the modes of the other scopes are still restored. */
 static enum err take_mode(void *context, size_t index, const struct registry_call *call)
 {
     struct run *run = context;
@@ -280,7 +282,7 @@ static enum err take_mode(void *context, size_t index, const struct registry_cal
         run->copy->settings += run->is_complete && !bytes_equal(s->old_mode, s->new_mode);
         s->is_unlocked = false;
     } else if (call->status == REGISTRY_FORBIDDEN && !run->is_complete) {
-        s->is_unlocked = false; /* the user could not unlock it either */
+        s->is_unlocked = false; /* this user could not have set IMPORT mode either */
     } else {
         copy_problems_add(&run->copy->problems, run->copy->arena, "%.*s: %.*s",
                           BYTES_ARG(call->target), BYTES_ARG(call->message));

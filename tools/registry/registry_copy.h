@@ -15,7 +15,8 @@ struct registry_copy {
     struct arena *arena;                /* for the plan and the texts below */
     struct registry_progress *progress; /* may be NULL */
     bool is_dry_run;
-    /* The user vouches that the source has the right schemas for the ids that records in the destination use without one. */
+    /* The user vouches that the source has the right schemas for the ids that records in the destination use, but
+     * for which the destination has no schema. */
     bool supplies_missing;
 
     /* Results; the caller zeroes them. In a dry run they say what would happen. */
@@ -29,6 +30,6 @@ struct registry_copy {
     size_t importing_count;
 };
 
-/* OK even if single versions or settings were refused; see `problems`. ERR_EXISTS if there are conflicts, or missing_ids without
- * supplies_missing: then nothing was changed. Other errors as in schema_fetch.h. */
+/* OK even if single versions or settings were refused; see `problems`. Returns ERR_EXISTS if there are conflicts,
+ * or missing_ids without supplies_missing: then nothing was changed. Other errors as in schema_fetch.h. */
 enum err registry_copy_run(struct registry_copy *copy);

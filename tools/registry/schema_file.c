@@ -18,7 +18,7 @@ struct loader {
     struct cli *cli;
     struct schema_fetcher fetcher;
     struct bytes context, directory;
-    struct schema_link given[CLI_VALUES_MAX]; /* --reference */
+    struct schema_link given[CLI_VALUES_MAX]; /* values of --reference */
     int32_t given_count, file_count;
     struct schema_file **end; /* where the next file is appended to the list */
 };
@@ -96,7 +96,8 @@ static bool is_builtin(struct bytes name)
     return false;
 }
 
-/* Sets the file's path and text. ERR_NOT_FOUND. Like protoc, it never follows an absolute path or "..". */
+/* Sets the file's path and text. Returns ERR_NOT_FOUND if the import is not on disk. Like protoc, it never follows
+ * an absolute path or "..". */
 static enum err find_import(const struct loader *l, struct schema_file *file)
 {
     struct cli *c = l->cli;
@@ -186,7 +187,7 @@ static int take_import(struct loader *l, struct schema_file *file, struct bytes 
     return CLI_OK;
 }
 
-/* Empty if the text has a syntax error, which parse() reports. */
+/* Returns an empty result if the text has a syntax error, which parse() reports. */
 static struct protobuf_list imports_of(struct arena *arena, const struct schema_file *file)
 {
     struct protobuf_file *tree = ARENA_NEW(arena, struct protobuf_file);

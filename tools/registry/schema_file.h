@@ -29,7 +29,7 @@ struct schema_files {
 
 /* Reads and parses `path`, which may be "-", as a schema for `subject`. The caller sets `cli` and `registry`. */
 int schema_files_load(struct schema_files *files, struct bytes subject, struct bytes path);
-/* Takes the versions of the file's imports into its links. False if one of them is not registered. */
+/* Copies the versions of the file's imports into its references. Returns false if an import is not registered. */
 bool schema_file_link(struct schema_file *file);
 /* Sends the file to `target` in a POST request. The exit code is that of the transport; the caller looks at the status. */
 int schema_file_post(const struct schema_files *files, const struct schema_file *file,

@@ -57,7 +57,7 @@ static struct bytes after_comments(struct bytes text)
     return text;
 }
 
-/* NULL if the JSON could be either Avro or JSON Schema. */
+/* Returns NULL if the JSON could be either Avro or JSON Schema. */
 static const struct schema_format *language_of(const struct json_node *json)
 {
     static const char *const keywords[] = {
