@@ -3,7 +3,7 @@
 
 #include "base/env.h"
 
-/* Parses HOST, HOST:PORT, :PORT or [IPV6]:PORT. ERR_USAGE, or ERR_LIMIT if the host name is too long. */
+/* Parses HOST, HOST:PORT, :PORT or [IPV6]:PORT. Can fail with ERR_USAGE, or with ERR_LIMIT if the host name is too long. */
 enum err client_parse_address(struct bytes text, struct env_endpoint *out);
 /* Removes a leading "NAME://" from one address and returns NAME; empty if there is none. Connections ignore that prefix, as in
  * Kafka's clients. */

@@ -28,9 +28,9 @@ enum err batch_copy_visit(const struct batch *b, struct compression *compression
 
 /* True if `entries` begins with a message of the formats before Kafka 0.11 (magic 0 and 1), which brokers before 4.0 may still have. */
 bool batch_copy_is_legacy(struct bytes entries);
-/* Removes a legacy message from *entries, and appends it to `out` as a batch with the same offsets, timestamps and codec, and leader
- * epoch -1. Consecutive uncompressed messages share a batch, so that the copy is not larger than the original.
- * The ceiling of `out` also limits the decompressed message. ERR_AGAIN: the message is incomplete. ERR_MALFORMED, ERR_LIMIT, ERR_NOMEM.
- * After an error both arguments are as before. */
+/* Removes a legacy message from *entries, and appends it to `out` as a batch with the same offsets, timestamps and
+ * codec, and leader epoch -1. Consecutive uncompressed messages share a batch, so that the copy is not larger than
+ * the original. The ceiling of `out` also limits the decompressed message. Returns ERR_AGAIN if the message is
+ * incomplete. Can fail with ERR_MALFORMED, ERR_LIMIT or ERR_NOMEM. After an error both arguments are as before. */
 enum err batch_copy_convert(struct bytes *entries, struct compression *compression,
                             struct buf *out);

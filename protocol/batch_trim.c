@@ -7,7 +7,7 @@
 #include "protocol/compression.h"
 #include "protocol/record.h"
 
-/* Takes the records before `offset` off *records, and corrects the header. */
+/* Removes the records before `offset` from *records, and updates the header. */
 static enum err skip_records(struct batch_header *h, int64_t offset, struct bytes *records)
 {
     struct record_reader reader;

@@ -5,6 +5,7 @@
 
 enum { BATCH_TRIM_UNPACKED_BYTES_MAX = 32 << 20 };
 
-/* Appends a copy of the batch without its records before `offset`. As after compaction, it keeps its offsets, sequence and codec.
- * ERR_MALFORMED, ERR_NOMEM, or ERR_LIMIT if its records are too large. After an error the end of `out` is undefined. */
+/* Appends a copy of the batch without its records before `offset`. As after compaction, it keeps its offsets,
+ * sequence and codec. Can fail with ERR_MALFORMED or ERR_NOMEM, or with ERR_LIMIT if the records are too large.
+ * After an error the end of `out` is undefined. */
 enum err batch_trim(const struct batch *b, int64_t offset, struct buf *out);

@@ -10,7 +10,7 @@ enum election_type {
     ELECTION_UNCLEAN = 1,
     ELECTION_UNCLEAN_PLAN = 100,          /* dry run: reports what ELECTION_UNCLEAN would do */
     ELECTION_UNCLEAN_IF_ENABLED = 101,    /* only for topics with unclean.leader.election.enable */
-    ELECTION_UNCLEAN_EVEN_UNFILLED = 102, /* also from a new replica that has not caught up */
+    ELECTION_UNCLEAN_EVEN_UNFILLED = 102, /* may also elect a new replica that has not caught up */
 };
 
 /* An unclean election raises the leader epoch by at least this much. */

@@ -1,9 +1,9 @@
-/* protocol/java_string.c: a UTF-8 decoder with the manners of Java's.
+/* protocol/java_string.c: a UTF-8 decoder that behaves like Java's.
  *
  * WHY      A group's partition is chosen by a hash over UTF-16, so the hash of an id with a character beyond ASCII,
  *          or with broken bytes, has to walk the same units as Java's.
- * FORMAT   A broken sequence is given up at the first byte that cannot belong to it, and counts as one U+FFFD;
- *          decoding goes on with that byte. Unlike Unicode's advice, a surrogate written in three bytes is one
+ * FORMAT   A broken sequence ends at the first byte that cannot belong to it, and counts as one U+FFFD;
+ *          decoding continues with that byte. Unlike Unicode's advice, a surrogate written in three bytes is one
  *          U+FFFD, not three.
  */
 #include "protocol/java_string.h"
@@ -19,7 +19,7 @@ enum {
     SEQUENCE_MASK = 0x3f,
 };
 
-/* Bytes in the sequence that begins so; 0: nothing begins so. */
+/* Returns the length of the UTF-8 sequence that begins with this byte, or 0 if the byte cannot begin a sequence. */
 static size_t sequence_bytes(uint8_t first)
 {
     if (first < 0x80) {
@@ -31,7 +31,7 @@ static size_t sequence_bytes(uint8_t first)
     return first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 0;
 }
 
-/* May `next` be the second byte behind `first`? Excludes longer forms than needed and what is past U+10FFFF. */
+/* Returns true if `next` is a valid second byte after `first`. Rejects overlong forms and code points above U+10FFFF. */
 static bool is_second(uint8_t first, uint8_t next)
 {
     uint8_t least = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
@@ -45,7 +45,7 @@ static bool is_later(uint8_t next)
     return next >= 0x80 && next <= 0xbf;
 }
 
-/* Takes one character, or as many bytes as count for one that is broken. utf8 is not empty. */
+/* Consumes one character, or one invalid sequence. `utf8` must not be empty. */
 static uint32_t take_character(struct bytes *utf8)
 {
     static const uint8_t lead_mask[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
@@ -61,7 +61,7 @@ static uint32_t take_character(struct bytes *utf8)
     return got != want || (c >= SURROGATE_FIRST && c <= SURROGATE_LAST) ? REPLACEMENT : c;
 }
 
-/* The units of the next character: one or two. */
+/* Consumes one character and writes its UTF-16 code units. Returns their number, 1 or 2. */
 static size_t take_units(struct bytes *utf8, uint16_t out[2])
 {
     uint32_t c = take_character(utf8);

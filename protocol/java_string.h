@@ -1,4 +1,4 @@
-/* protocol/java_string.h: what Java makes of a text: UTF-16 code units, and String.hashCode() over them.
+/* protocol/java_string.h: converts text to UTF-16 code units as Java does, and computes String.hashCode() over them.
  *
  * Kafka's own files and choices depend on both. Bytes that are not UTF-8 become U+FFFD, as many as Java's decoder
  * makes of them.

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 
-/* If several apply, a queue reports the first, which is the likely cause of the others. */
+/* If several reasons apply, a queue reports the first, which is the likely cause of the others. */
 enum queue_stop {
     QUEUE_RUNNING,
     QUEUE_STOP_STATE_UNAVAILABLE, /* affects all groups of the partition */
@@ -29,9 +29,9 @@ enum { QUEUE_STOP_COUNT = QUEUE_STOP_FORWARDING + 1 };
 #define QUEUE_WARNING_VALIDATED "dead_letters_validated"
 
 struct queue_stop_info {
-    const char *name;   /* "not_authorized" */
+    const char *name;   /* for example "not_authorized" */
     const char *what;   /* a clause that says what is wrong */
-    const char *advice; /* what to do about it */
+    const char *advice; /* what the operator should do */
 };
 
 /* Describes a stop reason. The argument must not be QUEUE_RUNNING. */

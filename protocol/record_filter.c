@@ -12,7 +12,7 @@ enum node_kind { NODE_OR, NODE_AND, NODE_EQUAL, NODE_MATCHES, NODE_EXISTS };
 struct node {
     enum node_kind kind;
     bool negated;
-    int left, right;     /* NODE_OR and NODE_AND */
+    int left, right;     /* operands of NODE_OR and NODE_AND */
     struct bytes header; /* the header to compare; null: compare the record's key */
     struct bytes text;
 };
@@ -186,7 +186,7 @@ static enum err parse_factor(struct parser *p, int *out)
     return OK;
 }
 
-/* Operands joined by `or`, or by `and`, which binds more tightly. */
+/* Parses operands joined by `or`, or by `and`, which binds more tightly. */
 static enum err parse_list(struct parser *p, enum node_kind kind, int *out)
 {
     *out = -1;
@@ -268,7 +268,7 @@ static bool pattern_matches(struct bytes pattern, struct bytes text)
     return true;
 }
 
-/* False if the record does not have the field. A header may exist with a null value. */
+/* Returns false if the record does not have the field. A header may exist with a null value. */
 static bool field_of(const struct node *node, const struct record *r, struct bytes *value)
 {
     struct bytes headers = r->headers;

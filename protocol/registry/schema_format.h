@@ -12,9 +12,9 @@
 
 enum {
     SCHEMA_TEXT_BYTES_MAX = 4 << 20,
-    SCHEMA_NESTING_MAX = 128,      /* of the declarations in one schema */
-    SCHEMA_DATA_NESTING_MAX = 256, /* of the values in one payload */
-    SCHEMA_FINDINGS_MAX = 64,      /* reported by one comparison */
+    SCHEMA_NESTING_MAX = 128,      /* deepest nesting of declarations in a schema */
+    SCHEMA_DATA_NESTING_MAX = 256, /* deepest nesting of values in a payload */
+    SCHEMA_FINDINGS_MAX = 64,      /* most findings that one comparison reports */
 };
 
 struct schema_format;
@@ -38,7 +38,7 @@ struct schema_source {
     struct bytes text; /* borrowed during parse() only */
     const struct schema_reference *references;
     int32_t reference_count;
-    /* registered earlier or imported: skips the checks that only new schemas must pass */
+    /* Set for a schema that was registered earlier or imported. Skips the checks that only new schemas must pass. */
     bool is_stored;
 };
 
@@ -84,10 +84,10 @@ struct schema_format {
     /* Is `name` a field of the Avro record, a property of the JSON object, or a field of a top-level Protobuf message? */
     bool (*has_field)(const struct schema *s, struct bytes name);
 
-    /* ERR_UNSUPPORTED if the schema has a constraint that validate() cannot check. */
+    /* Returns ERR_UNSUPPORTED if the schema has a constraint that validate() cannot check. */
     enum err (*can_validate)(const struct schema *s);
-    /* ERR_MALFORMED if the payload does not match. The time is bounded by a constant multiple of the payload's size plus a
-     * constant; past that bound the result is ERR_LIMIT. */
+    /* Returns ERR_MALFORMED if the payload does not match. The time is bounded by a constant multiple of the
+     * payload's size plus a constant; past that bound the result is ERR_LIMIT. */
     enum err (*validate)(const struct schema *s, struct bytes payload, struct arena *scratch);
     /* Appends the payload to `out` as one line of JSON. */
     enum err (*to_json)(const struct schema *s, struct bytes payload, struct arena *scratch,

@@ -13,7 +13,7 @@ enum { BUCKET_COUNT = 128, LINK_STEPS_MAX = 32 << 20 };
 struct visit {
     struct visit *parent; /* the first schema that referenced this one; NULL for the root */
     struct visit *next_in_bucket;
-    const struct schema_link *link; /* of the parent */
+    const struct schema_link *link; /* the parent's reference to this schema */
     struct schema_text text;
     struct schema_reference *references;
     int32_t resolved;            /* how many references are filled in */

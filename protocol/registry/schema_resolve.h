@@ -44,8 +44,8 @@ struct schema_finder {
 };
 
 /* Parses `root` and everything that it references into `arena`. `finder` may be NULL if `root` has no links.
- * ERR_NOT_FOUND for a missing reference; ERR_MALFORMED for an invalid schema, a cycle or a reference of another format; ERR_LIMIT;
- * ERR_NOMEM. err_reason() names the reference that is at fault. */
+ * Returns ERR_NOT_FOUND for a missing reference; ERR_MALFORMED for an invalid schema, a cycle or a reference of
+ * another format. Can also fail with ERR_LIMIT or ERR_NOMEM. err_reason() names the reference that is at fault. */
 enum err schema_resolve(struct arena *arena, const struct schema_text *root,
                         const struct schema_finder *finder, const struct schema **out);
 /* Like schema_resolve(), and adds the link_steps of all parsed schemas to `*steps`, also after an error. */

@@ -19,7 +19,7 @@ enum { WIRE_FORMAT_ID_BYTES = 5, WIRE_FORMAT_GUID_BYTES = 17 };
 
 /* A key or value, taken apart. The slices point into the record. */
 struct wire_field {
-    bool has_guid; /* instead of an id */
+    bool has_guid; /* the identifier is a GUID, not an id */
     bool is_in_header;
     int32_t id; /* as written, so possibly negative */
     struct uuid guid;
@@ -29,7 +29,8 @@ struct wire_field {
 };
 
 /* Reads the identifier of the record's key or value. Only `key`, `value` and `headers` of the record are used.
- * ERR_NOT_FOUND if the key or value is null. ERR_MALFORMED, with err_reason(), if it has no identifier. */
+ * Returns ERR_NOT_FOUND if the key or value is null. Returns ERR_MALFORMED, with err_reason(), if it has no
+ * identifier. */
 enum err wire_format_read(const struct record *record, bool is_key, struct wire_field *out);
 /* Like wire_format_read(), but formats no reason, so it is much faster for data that has no identifier. */
 bool wire_format_find(const struct record *record, bool is_key, struct wire_field *out);
@@ -40,8 +41,8 @@ static inline bool wire_format_may_have_id(const struct record *record, struct b
     return record->headers.len > 0 || (data.len >= WIRE_FORMAT_ID_BYTES && data.at[0] <= 1);
 }
 
-/* The payload for the operations of `format`. It is a copy in `arena` only for Protobuf with the identifier in a header.
- * ERR_MALFORMED if that header has no message indexes; ERR_NOMEM. */
+/* The payload for the operations of `format`. It is a copy in `arena` only for Protobuf with the identifier in a
+ * header. Returns ERR_MALFORMED if that header has no message indexes. Can also fail with ERR_NOMEM. */
 enum err wire_format_payload(const struct wire_field *field, const struct schema_format *format,
                              struct arena *arena, struct bytes *out);
 

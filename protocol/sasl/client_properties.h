@@ -28,7 +28,8 @@ enum err client_setting_check(struct bytes name, struct bytes value);
 enum err client_security_protocol(struct sasl_lookup settings, bool *has_tls, bool *has_sasl);
 /* Reads the ssl.* settings. `out` borrows their text. Can fail with ERR_USAGE. */
 enum err client_tls_settings(struct sasl_lookup settings, struct tls_settings *out);
-/* Reads the sasl.* settings. `entry` is from a JAAS file and takes precedence; it may be NULL. `out` borrows from the settings and
- * the arena. ERR_NOT_FOUND: a user name or password is missing. Can fail with ERR_USAGE or ERR_NOMEM. */
+/* Reads the sasl.* settings. `entry` is from a JAAS file and takes precedence; it may be NULL. `out` borrows from
+ * the settings and the arena. Returns ERR_NOT_FOUND if a user name or password is missing. Can fail with ERR_USAGE
+ * or ERR_NOMEM. */
 enum err client_sasl_credentials(struct arena *arena, struct sasl_lookup settings,
                                  const struct jaas_module *entry, struct sasl_credentials *out);

@@ -34,8 +34,9 @@ struct sasl_lookup {
     const void *context;
 };
 
-/* Fills `out` as a Java client would from its JAAS entries (may be NULL) and its sasl.* settings. The caller resolves
- * sasl.mechanism and sasl.jaas.config. ERR_USAGE: something is missing, or a setting names a Java class that is not Kafka's. */
+/* Fills `out` as a Java client would from its JAAS entries (may be NULL) and its sasl.* settings. The caller
+ * resolves sasl.mechanism and sasl.jaas.config. Returns ERR_USAGE if something is missing, or a setting names a
+ * Java class that is not Kafka's. */
 enum err sasl_credentials_read(enum sasl_mechanism mechanism, const struct jaas_module *jaas,
                                struct sasl_lookup settings, struct sasl_credentials *out);
 

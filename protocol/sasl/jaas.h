@@ -16,7 +16,7 @@ struct jaas_option {
 };
 
 struct jaas_module {
-    const struct jaas_module *next; /* in the same section */
+    const struct jaas_module *next; /* next entry in the same section */
     struct bytes class_name;
     const struct jaas_option *options;
 };
@@ -29,7 +29,7 @@ enum err jaas_parse_file(struct arena *a, struct bytes text, struct bytes sectio
 
 /* The first entry of the list with that class, or NULL. */
 const struct jaas_module *jaas_find(const struct jaas_module *list, const char *class_name);
-/* Null if the option is absent or `module` is NULL. If the option appears twice, the later value is used. */
+/* Returns null if the option is absent or `module` is NULL. If the option appears twice, the later value is used. */
 struct bytes jaas_option(const struct jaas_module *module, const char *name);
 /* Returns true if the option's value is "true", ignoring case. */
 bool jaas_flag(const struct jaas_module *module, const char *name);

@@ -22,8 +22,8 @@ void jwks_free(struct jwks *keys);
 struct jwt_rules {
     bool
         unsecured; /* accept only tokens without a signature, as Kafka's development validator does */
-    struct bytes issuer;    /* empty: any */
-    struct bytes audiences; /* separated by commas; empty: any */
+    struct bytes issuer;    /* if empty, any issuer is accepted */
+    struct bytes audiences; /* comma-separated; if empty, any audience is accepted */
     struct bytes subject_claim;
     struct bytes scope_claim, required_scope; /* scopes are space-separated; may be empty */
     int64_t clock_skew_ms;

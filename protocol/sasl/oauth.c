@@ -58,7 +58,7 @@ enum err oauth_message_read(struct arena *a, struct bytes message, struct oauth_
     return OK;
 }
 
-/* Null if the option is not an extension. */
+/* Returns null if the option is not an extension. */
 static struct bytes extension_name(struct bytes option)
 {
     const struct bytes prefixes[] = {BYTES("extension_"), BYTES("unsecuredLoginExtension_")};

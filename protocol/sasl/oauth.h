@@ -14,7 +14,7 @@ struct oauth_message {
 /* Parses the client's message. As in Kafka's own validators, extensions must be well-formed but are otherwise ignored.
  * Fails with ERR_MALFORMED or ERR_NOMEM. */
 enum err oauth_message_read(struct arena *a, struct bytes message, struct oauth_message *out);
-/* `options` (may be NULL) supplies the extensions. ERR_USAGE: the token or an extension has invalid characters. */
+/* `options` (may be NULL) supplies the extensions. Returns ERR_USAGE if the token or an extension has invalid characters. */
 enum err oauth_message_write(struct arena *a, struct bytes token, const struct jaas_module *options,
                              struct bytes *out);
 

@@ -7,7 +7,7 @@
 
 enum { SASL_CONNECT_TIMEOUT_MS = 5000, SASL_READ_TIMEOUT_MS = 10000 };
 
-/* Blocks. Appends the whole file. ERR_LIMIT if it does not fit into `out`. */
+/* Blocks. Appends the whole file. Returns ERR_LIMIT if it does not fit into `out`. */
 enum err sasl_file_read(struct env *env, struct bytes path, struct buf *out);
 
 bool sasl_url_is_file(struct bytes url);

@@ -48,7 +48,7 @@ enum err scram_keys_from_password(enum sasl_mechanism mechanism, struct bytes pa
 struct scram_exchange {
     enum sasl_mechanism mechanism;
     struct arena *arena;
-    struct bytes username; /* scram_server_read_first() sets these two */
+    struct bytes username; /* scram_server_read_first() sets this field and the next */
     bool delegation_token;
 
     struct bytes gs2_header, client_first_bare, server_first, client_nonce, nonce;

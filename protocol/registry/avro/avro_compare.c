@@ -25,9 +25,10 @@ enum {
 /* One element of the path from the top-level type. The list lives on the stack. */
 struct place {
     const struct place *parent;
-    const char *token;  /* for the path, or NULL */
-    int32_t index;      /* follows the token in the path, or -1 */
-    struct bytes field; /* for descriptions; empty for an element, else null */
+    const char *token; /* this element's name in the path, or NULL */
+    int32_t index;     /* follows the token in the path, or -1 */
+    /* Field name for descriptions; empty for an array or map element, otherwise null. */
+    struct bytes field;
 };
 
 struct pair {
@@ -49,7 +50,7 @@ struct comparer {
     const char *reader, *writer; /* "old" or "new" */
 };
 
-/* Counts work. False if the comparison must stop. */
+/* Charges `steps` to the work limit. Returns false if the comparison must stop. */
 static bool spend(struct comparer *c, size_t steps)
 {
     c->steps += (int64_t)steps;

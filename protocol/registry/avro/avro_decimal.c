@@ -24,7 +24,7 @@ static struct bytes shortest(struct bytes value)
     return value;
 }
 
-/* Returns the remainder. */
+/* Divides the number by ten in place, and returns the remainder. */
 static unsigned divide_by_ten(uint8_t *value, size_t len)
 {
     unsigned rest = 0;

@@ -309,7 +309,7 @@ static enum err read_fixed(struct avro_parser *p, struct avro_type *t)
     return OK;
 }
 
-/* Types with a `json` join the parser's list. */
+/* Allocates a type. If `json` is not NULL, also adds the type to the parser's list. */
 static enum err create_type(struct avro_parser *p, enum avro_kind kind,
                             const struct json_node *json, struct avro_type **out)
 {

@@ -29,13 +29,14 @@ enum {
 };
 
 struct mismatch {
-    int32_t depth; /* -1 if there is none */
+    int32_t depth; /* depth of the mismatch in the value; -1 if there is no mismatch */
     bool is_open;  /* callers are still prepending to `path` as the recursion unwinds */
     char cause[CAUSE_BYTES_MAX];
     struct avro_path path;
 };
 
-/* ERR_MALFORMED comes with `mismatch`, and another branch may still fit. Other errors are final. */
+/* The state of one encoding. After ERR_MALFORMED, `mismatch` is set and another union branch may still fit. Other
+ * errors are final. */
 struct encoder {
     struct buf *out;
     int64_t steps_left;
@@ -123,7 +124,7 @@ static bool parse_not_finite(struct bytes text, double *out)
     return is_nan || is_minus || bytes_equal(text, BYTES("Infinity"));
 }
 
-/* Going through a double would round twice. */
+/* Parses the number directly as a float, because going through a double would round twice. */
 static float to_float(const struct json_node *json)
 {
     char text[FLOAT_TEXT_BYTES_MAX];
@@ -177,7 +178,7 @@ static enum err encode_decimal(struct encoder *e, const struct avro_type *t,
     return buf_add(e->out, value);
 }
 
-/* Each character of the UTF-8 text is one byte. */
+/* Encodes each character of the UTF-8 text as one byte. */
 static enum err encode_latin1(struct encoder *e, const struct avro_type *t, struct bytes text)
 {
     int64_t count = 0;

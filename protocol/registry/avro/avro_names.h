@@ -11,7 +11,7 @@ struct avro_names {
     const struct bytes **sorted;
 };
 
-/* Allocates `count` names. The caller fills `list`, then calls avro_names_sort(). ERR_NOMEM. */
+/* Allocates `count` names. The caller fills `list`, then calls avro_names_sort(). Can fail with ERR_NOMEM. */
 enum err avro_names_init(struct avro_names *n, struct arena *arena, int32_t count);
 void avro_names_sort(struct avro_names *n);
 /* The first index in `sorted` whose name is not less than `name`; `count` if there is none. */

@@ -18,7 +18,7 @@ enum {
     JSON_DEPTH_MAX = 4 * (SCHEMA_NESTING_MAX + 1) + SCHEMA_NESTING_MAX,
     /* counts both direct and indirect references */
     REFERENCES_MAX = 4096,
-    REFERENCED_BYTES_MAX = 4 * SCHEMA_TEXT_BYTES_MAX, /* of their texts together */
+    REFERENCED_BYTES_MAX = 4 * SCHEMA_TEXT_BYTES_MAX, /* total size of the referenced texts */
     CAUSE_BYTES_MAX = 256,
 };
 

@@ -12,7 +12,7 @@ struct avro_place {
 /* A type that is used by name. It may be defined later in the text. */
 struct avro_use {
     struct avro_type **slot;
-    struct bytes name, space; /* as written, and the enclosing namespace */
+    struct bytes name, space; /* the name as written, and the enclosing namespace */
     const struct json_node *json;
     struct avro_place place;
     struct avro_use *next;

@@ -15,7 +15,7 @@ struct printer {
     const struct avro_schema *schema;
     struct json_out *out;
     bool is_normalized, is_resolved, is_indented;
-    bool *is_printed; /* by first_id */
+    bool *is_printed; /* indexed by avro_type.first_id */
     int32_t depth, indent;
 };
 

@@ -68,10 +68,10 @@ struct avro_step {
 
 struct avro_type {
     enum avro_kind kind;
-    int32_t size;            /* of a fixed type, in bytes */
+    int32_t size;            /* size of a fixed type, in bytes */
     struct avro_names names; /* field names, symbols, or the full names of a union's branches */
     union {
-        struct avro_type *element; /* of an array or map */
+        struct avro_type *element; /* element type of an array or map */
         struct {
             struct avro_field *fields;
             struct avro_step *steps;
@@ -80,17 +80,18 @@ struct avro_type {
         struct {
             struct avro_type **branches;
             struct avro_names short_names;
-            uint8_t shared_json_kinds; /* bit k: several branches appear as enum json_kind k */
+            /* Bit k is set if several union branches are shown as enum json_kind k. */
+            uint8_t shared_json_kinds;
         };
-        struct bytes default_symbol; /* of an enum; null if there is none */
+        struct bytes default_symbol; /* an enum's default; null if there is none */
     };
-    bool is_empty;     /* its values take no bytes */
+    bool is_empty;     /* values of this type take no bytes */
     bool is_error;     /* a record that is declared as "error" */
     bool is_reference; /* the top-level type of a reference; set on the first definition */
     enum avro_visit plan_visit;
 
     enum avro_logical logical;
-    int32_t precision; /* of a decimal */
+    int32_t precision; /* a decimal's precision */
     int32_t scale;     /* digits after the point, of a decimal or of the seconds in a time */
 
     struct bytes full_name; /* the kind's name if the type is not named */
@@ -106,7 +107,7 @@ struct avro_schema {
     struct schema base;
     struct avro_type *root;
     struct avro_type **definitions; /* the definitions of the named types, indexed by id */
-    struct avro_names defined;      /* their full names */
+    struct avro_names defined;      /* the full names of `definitions` */
 
     const struct json_node *json;
     size_t text_bytes;
@@ -126,7 +127,7 @@ static inline bool avro_is_named(const struct avro_type *t)
 
 /* "int", "record" and so on. */
 struct bytes avro_kind_name(enum avro_kind kind);
-/* False if `name` is not the name of a kind. */
+/* Returns false if `name` is not the name of a kind. */
 bool avro_kind_of(struct bytes name, enum avro_kind *out);
 /* "ascending", "descending" or "ignore". */
 struct bytes avro_order_name(enum avro_order order);

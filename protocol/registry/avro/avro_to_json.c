@@ -49,7 +49,7 @@ static int64_t take_block_count(struct varint_reader *in)
     return count < 0 ? -count : count;
 }
 
-/* For texts that need no escapes. */
+/* Appends the text in quotes. The text must need no escapes. */
 static enum err add_quoted(struct buf *out, struct bytes text)
 {
     TRY(buf_add_u8(out, '"'));
@@ -198,7 +198,8 @@ static enum err add_wrapped(struct decoder *d, const struct avro_type *t)
     return buf_add_u8(d->out->buf, '}');
 }
 
-/* Wraps a value that had to change between number and string, such as NaN, because it could pass for another type. */
+/* Appends a union's value. Wraps it with the type's name if a number is shown as a string (such as NaN) or the
+ * reverse, because the value could be mistaken for another type. */
 static enum err add_wrapped_if_unusual(struct decoder *d, const struct avro_type *t)
 {
     struct decoder before = *d;

@@ -19,7 +19,8 @@
 enum {
     RECORDS_MIN = 1024,
     RECORDS_PER_BYTE = 16,
-    EMPTY_ITEMS_MAX = 1 << 20, /* in one payload; consumers allocate memory for each */
+    /* Most zero-size items in one payload; consumers allocate memory for each. */
+    EMPTY_ITEMS_MAX = 1 << 20,
     CAUSE_BYTES_MAX = 120,
 };
 
@@ -72,7 +73,7 @@ COLD static void explain(struct validator *v, enum err e, const char *format, ..
 #define REJECT(v, ...)  (explain((v), ERR_MALFORMED, __VA_ARGS__), NULL)
 #define GIVE_UP(v, ...) (explain((v), ERR_LIMIT, __VA_ARGS__), NULL)
 
-/* `bits` is 32 or 64. Unlike varint.h, this rejects a number that has more. */
+/* Reads a varint of 32 or 64 `bits`. Unlike varint.h, this rejects a number with more bits. */
 INLINED const uint8_t *take_number(struct validator *v, const uint8_t *at, int bits, int64_t *out)
 {
     uint64_t raw = 0;
@@ -104,7 +105,8 @@ INLINED const uint8_t *skip(struct validator *v, const uint8_t *at, int64_t len)
     return at + len;
 }
 
-/* Reads whole words. For a short text it reads what follows too, and returns false if the payload ends before that. */
+/* Checks for ASCII eight bytes at a time. For a shorter text it reads past the text's end, and returns false if
+ * the payload is too short for that. */
 INLINED bool is_ascii(const struct validator *v, struct bytes text)
 {
     uint64_t word, seen;

@@ -95,7 +95,7 @@ static struct bytes normalized(struct arena *scratch, const struct registry_cont
                          schema->format->print(schema, SCHEMA_FORM_NORMALIZED, scratch, &out));
 }
 
-/* One of the registries may have given the target another number. */
+/* Compares the targets of two references. The two registries may have different version numbers for the same target. */
 static bool has_same_target(const struct copy_plan *plan, struct arena *scratch,
                             struct bytes context, const struct schema_link *x,
                             const struct schema_link *y)
@@ -108,7 +108,8 @@ static bool has_same_target(const struct copy_plan *plan, struct arena *scratch,
     return a != NULL && b != NULL && a->v.id == b->v.id;
 }
 
-/* The order of references may differ; the search begins where an equal order has the match. */
+/* Compares two lists of references, in any order. Each search starts at the same index, which is fastest if the
+ * order is equal. */
 static bool has_same_links(const struct copy_plan *plan, struct arena *scratch,
                            const struct registry_version *a, const struct registry_version *b)
 {

@@ -30,7 +30,7 @@ enum copy_renumbering {
 
 struct copy_step {
     const struct registry_version *v;
-    int32_t depth; /* greater than that of every version that it references */
+    int32_t depth; /* greater than the depth of every version that this version references */
 };
 
 /* The work on one scope of the source. */
@@ -42,7 +42,7 @@ struct copy_scope {
     struct bytes old_mode; /* the destination's mode before the copy; null if none was set */
     struct bytes new_mode;
     int32_t reserved_id;  /* for a context: an id to reserve, or 0 */
-    bool has_placeholder; /* contexts: an earlier copy left COPY_PLACEHOLDER_SUBJECT */
+    bool has_placeholder; /* for a context: an earlier copy left COPY_PLACEHOLDER_SUBJECT behind */
 };
 
 struct copy_plan {
@@ -62,9 +62,11 @@ struct copy_plan {
     struct copy_problems conflicts;
 };
 
-/* Step 1, with the destination's versions. Sets wants_settings in the scopes of `to` that step 2 needs. ERR_NOMEM, ERR_LIMIT. */
+/* Planning step 1: compares the versions. Sets wants_settings in the scopes of `to` whose settings step 2 needs.
+ * Can fail with ERR_NOMEM or ERR_LIMIT. */
 enum err copy_plan_versions(struct copy_plan *plan);
-/* Step 2, with those settings. ERR_NOMEM. */
+/* Planning step 2: compares the settings. The caller must have read the settings that step 1 requested. Can fail
+ * with ERR_NOMEM. */
 enum err copy_plan_settings(struct copy_plan *plan);
 
 /* The version that reserves s->reserved_id. The API has no way to set the highest id, but a registry remembers that of a deleted

@@ -36,7 +36,7 @@ struct registry_call {
 
 struct registry_batch;
 
-/* A transport embeds this. */
+/* The interface to a registry. Each transport embeds this struct. */
 struct registry_client {
     /* Like registry_send(), but leaves the reply unparsed. */
     enum err (*send)(struct registry_client *r, struct arena *arena, struct registry_call *call);
@@ -96,20 +96,20 @@ struct bytes registry_escape(struct arena *arena, struct bytes text);
 /* "/subjects/SUBJECT/versions/VERSION" followed by `query`. Version -1 is the latest. */
 struct bytes registry_version_target(struct arena *arena, struct bytes subject, int32_t version,
                                      const char *query);
-/* `before`, the encoded subject, and `after`. For an empty subject, the last character of `before` is left out. */
+/* Concatenates `before`, the encoded subject, and `after`. For an empty subject, the last character of `before` is left out. */
 struct bytes registry_target(struct arena *arena, const char *before, struct bytes subject,
                              const char *after);
 
 /* ---- for transports ---- */
 
-/* Sets error_code and message from the status and the text. ERR_AGAIN if the reply says "try again later". */
+/* Sets error_code and message from the status and the text. Returns ERR_AGAIN if the reply says "try again later". */
 enum err registry_take_reply(struct arena *arena, struct registry_call *call);
-/* Sets call->json if the status is 200. ERR_MALFORMED, ERR_LIMIT, ERR_NOMEM. */
+/* Sets call->json if the status is 200. Can fail with ERR_MALFORMED, ERR_LIMIT or ERR_NOMEM. */
 enum err registry_parse_reply(struct arena *arena, struct registry_call *call);
 
 struct registry_server {
     struct http_client *http;
-    struct bytes url;           /* without a login and a final slash */
+    struct bytes url;           /* without credentials or a trailing slash */
     struct bytes authorization; /* the Authorization header's value; null without a login */
     const char *ca_file;        /* ca_file and ca_text are as in struct http_call */
     struct bytes ca_text;
@@ -117,13 +117,15 @@ struct registry_server {
     struct buf *body; /* reused for each reply; the buffer's limit bounds the reply's size */
 };
 
-/* Sends one request over HTTP. call->status is 0 if nothing arrived. Errors as http_client_send() and registry_take_reply(). */
+/* Sends one request over HTTP. call->status is 0 if nothing arrived. Returns the errors of http_client_send() and
+ * registry_take_reply(). */
 enum err registry_ask_server(const struct registry_server *server, struct arena *arena,
                              struct registry_call *call);
 
-/* Refuses a setting of Confluent's registry clients that cannot be honoured. Other settings pass. ERR_USAGE. */
+/* Refuses a setting of Confluent's registry clients that cannot be honoured. Other settings pass. Can fail with ERR_USAGE. */
 enum err registry_setting_check(struct bytes name, struct bytes value);
 /* The Authorization header for USER:PASSWORD. Null if the arena is exhausted. */
 struct bytes registry_basic_login(struct arena *arena, struct bytes user_info);
-/* Sets *out to the Authorization header that the settings describe, unless it is set already or they have none. ERR_USAGE. */
+/* Sets *out to the Authorization header that the settings describe, unless it is set already or they have none.
+ * Can fail with ERR_USAGE. */
 enum err registry_login(struct arena *arena, struct sasl_lookup settings, struct bytes *out);

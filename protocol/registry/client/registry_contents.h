@@ -13,18 +13,18 @@ struct registry_scope {
     struct bytes name;
     /* the scope's own config, as the JSON object of GET /config; null if none is set */
     struct bytes config;
-    struct bytes mode;   /* the scope's own mode; null if none is set */
-    int32_t highest_id;  /* contexts: the highest id ever given, as far as it is known */
-    int32_t any_id;      /* contexts: the id of one version; -1 if there is none */
-    int32_t latest;      /* subjects: the highest version, even if deleted; 0 if there is none */
-    bool wants_settings; /* for registry_read_settings() */
-    size_t index;        /* in the order of registry_contents_scope_at() */
+    struct bytes mode;  /* the scope's own mode; null if none is set */
+    int32_t highest_id; /* for a context: the highest id known to have been assigned */
+    int32_t any_id;     /* for a context: the id of any one version; -1 if there is none */
+    int32_t latest; /* for a subject: the highest version, even if deleted; 0 if there is none */
+    bool wants_settings; /* registry_read_settings() reads this scope's settings */
+    size_t index;        /* position for registry_contents_scope_at() */
 };
 
 struct registry_entry {
     struct map_link by_version, by_id;
     struct registry_version v;
-    size_t index; /* in the order of registry_contents_at() */
+    size_t index; /* position for registry_contents_at() */
 };
 
 struct registry_contents {
@@ -36,22 +36,22 @@ struct registry_contents {
     uint64_t seed;
 };
 
-/* `seed` should be random, because others choose the names. */
+/* `seed` is a hash seed. It should be random, because clients choose the subject names. */
 void registry_contents_init(struct registry_contents *c, uint64_t seed);
 void registry_contents_deinit(struct registry_contents *c);
 
-/* Adds a version whose texts are in c->arena, and the scopes of its subject and context.
- * ERR_MALFORMED without a subject, version or id; ERR_EXISTS; ERR_NOMEM. */
+/* Adds a version whose texts are in c->arena, and the scopes of its subject and context. Returns ERR_MALFORMED
+ * without a subject, version or id. Can also fail with ERR_EXISTS or ERR_NOMEM. */
 enum err registry_contents_add(struct registry_contents *c, const struct registry_version *v);
-/* Finds or adds a scope and that of its context. ERR_NOMEM. */
+/* Finds or adds a scope and that of its context. Can fail with ERR_NOMEM. */
 enum err registry_contents_add_scope(struct registry_contents *c, struct bytes name,
                                      struct registry_scope **out);
 
-/* In the order in which they were added. */
+/* Returns the entry at `index`. Entries are in the order in which they were added. */
 struct registry_entry *registry_contents_at(const struct registry_contents *c, size_t index);
 struct registry_scope *registry_contents_scope_at(const struct registry_contents *c, size_t index);
 
-/* These return NULL if there is none. Version -1 is the highest. */
+/* These look-ups return NULL if nothing matches. Version -1 means the highest version. */
 struct registry_entry *registry_contents_find(const struct registry_contents *c,
                                               struct bytes subject, int32_t version);
 struct registry_entry *registry_contents_find_id(const struct registry_contents *c,

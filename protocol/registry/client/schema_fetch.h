@@ -26,7 +26,7 @@ struct schema_fetcher {
 /* A function for struct schema_finder. `state` is a struct schema_fetcher. */
 enum err schema_fetch_reference(void *state, struct bytes context, const struct schema_link *link,
                                 struct schema_text *out);
-/* Parses a registered schema with its references. ERR_CORRUPT if one of them is invalid or missing. */
+/* Parses a registered schema with its references. Returns ERR_CORRUPT if one of them is invalid or missing. */
 enum err schema_fetch_parse(struct registry_client *r, struct arena *arena,
                             const struct registry_version *v, const struct schema **out);
 
@@ -35,7 +35,7 @@ struct subject_list {
     size_t count, capacity;
 };
 
-/* The subjects that begin with `prefix`. With an empty one, most registries list all contexts. */
+/* Lists the subjects that begin with `prefix`. With an empty prefix, most registries list the subjects of all contexts. */
 enum err schema_fetch_subjects(struct registry_client *r, struct arena *arena, struct bytes prefix,
                                bool with_deleted, struct subject_list *out);
 

@@ -66,7 +66,7 @@ static bool compare_unresolved(struct comparer *k, const struct sides *at)
 
 static bool compare_by_kind(struct comparer *k, const struct sides *at)
 {
-    /* The other kinds have nothing that Confluent compares. */
+    /* Kinds that are missing from this table have nothing that Confluent compares. */
     static bool (*const functions[SHAPE_ALL_OF])(struct comparer *, const struct sides *) = {
         [SHAPE_NUMBER] = compare_numbers, [SHAPE_STRING] = compare_strings,
         [SHAPE_ARRAY] = compare_arrays,   [SHAPE_OBJECT] = compare_objects,

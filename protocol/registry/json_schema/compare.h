@@ -3,5 +3,6 @@
 
 #include "protocol/registry/json_schema/subschema.h"
 
-/* Sets the findings and the steps of `c`. ERR_LIMIT if the schemas are too costly to compare; ERR_NOMEM. */
+/* Sets the findings and the steps of `c`. Returns ERR_LIMIT if the schemas are too costly to compare. Can also
+ * fail with ERR_NOMEM. */
 enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch);

@@ -114,7 +114,7 @@ static struct content_model content_model_of(struct comparer *k, const struct sh
     return (struct content_model){.cover = json_schema_is_false(cover) ? NULL : cover};
 }
 
-/* A property or item that only the writer declares. */
+/* Checks a property or item that only the writer declares. */
 static bool compare_removed(struct comparer *k, const struct sides *at,
                             const struct subschema *declared, const struct schema_path *path)
 {
@@ -137,7 +137,7 @@ static bool compare_removed(struct comparer *k, const struct sides *at,
                            k->writer, c->elements, k->reader);
 }
 
-/* A property or item that only the reader declares, where the writer is not open. */
+/* Checks a property or item that only the reader declares. The writer's content model is not open. */
 static bool compare_added(struct comparer *k, const struct sides *at, struct content_model model,
                           const struct subschema *declared, const struct schema_path *path)
 {

@@ -36,15 +36,16 @@ struct sides {
     const struct schema_path *path;
 };
 
-/* comparer.c */
+/* ---- comparer.c ---- */
 
-/* Spends steps. False if the comparison should stop: after an error, or because a trial has failed (`ok` is false). */
+/* Charges `steps` to the work limit. False if the comparison should stop: after an error, or because a trial has
+ * failed (`ok` is false). */
 bool comparer_continues(struct comparer *k, bool ok, int64_t steps);
 /* Reports a finding and returns false. The description is the name of the value at `path`, followed by the formatted text. */
 bool comparer_report(struct comparer *k, const char *kind, const struct schema_path *path,
                      const char *format, ...) PRINTF_LIKE(4, 5);
 
-/* compare.c */
+/* ---- compare.c ---- */
 
 bool compare_subschemas(struct comparer *k, const struct subschema *writer,
                         const struct subschema *reader, const struct schema_path *path);
@@ -53,18 +54,18 @@ bool compare_as_trial(struct comparer *k, struct shape *writer, struct shape *re
 /* Reports TYPE_CHANGED, unless the change is one that Confluent allows. */
 bool compare_kinds(struct comparer *k, const struct sides *at);
 
-/* compare_combined.c: at least one side is a combination. */
+/* Compares two shapes of which at least one is an allOf, anyOf or oneOf. Defined in compare_combined.c. */
 bool compare_combined(struct comparer *k, const struct sides *at);
 
-/* compare_containers.c */
+/* ---- compare_containers.c ---- */
 bool compare_objects(struct comparer *k, const struct sides *at);
 bool compare_arrays(struct comparer *k, const struct sides *at);
 
-/* compare_values.c */
+/* ---- compare_values.c ---- */
 
-/* The minimum and maximum sizes or values that apply to the kind of both sides. */
+/* Compares the minimum and maximum sizes or values that apply to the kind of both sides. */
 bool compare_bounds(struct comparer *k, const struct sides *at);
 bool compare_numbers(struct comparer *k, const struct sides *at);
 bool compare_strings(struct comparer *k, const struct sides *at);
-/* Two enums or two constants. */
+/* Compares two enums or two constants. */
 bool compare_listed(struct comparer *k, const struct sides *at);

@@ -22,7 +22,7 @@ struct compiler {
     bool is_stored;
     struct resolver resolver;
     struct schema_place *queue, **queue_end;
-    struct schema_resource *resource; /* of the subschema being compiled */
+    struct schema_resource *resource; /* the resource of the subschema being compiled */
 };
 
 static enum err out_of_memory(void)
@@ -30,7 +30,8 @@ static enum err out_of_memory(void)
     return fail(ERR_NOMEM, "not enough memory for the schema");
 }
 
-/* `e` is ERR_MALFORMED or ERR_UNSUPPORTED. Only the first is an error, and only in a new schema's own text. */
+/* Reports a problem in the schema. `e` is ERR_MALFORMED or ERR_UNSUPPORTED. Only ERR_MALFORMED in a new schema's
+ * own text fails the compilation. */
 static enum err problem(struct compiler *c, enum err e, const struct json_node *at,
                         const char *format, ...) PRINTF_LIKE(4, 5);
 
@@ -57,7 +58,7 @@ static enum err problem(struct compiler *c, enum err e, const struct json_node *
     return c->schema->unsupported.at == NULL ? out_of_memory() : OK;
 }
 
-/* Returns the place's subschema, and queues it if it is new. NULL if `place` is, or if memory is exhausted. */
+/* Returns the place's subschema, and queues it if it is new. Returns NULL if `place` is NULL, or if memory is exhausted. */
 static struct subschema *subschema_at(struct compiler *c, struct schema_place *place)
 {
     if (place == NULL || place->subschema != NULL) {
@@ -290,7 +291,7 @@ static enum err compile_rule(struct compiler *c, struct rule *rule, enum operand
     UNREACHABLE();
 }
 
-/* NULL if the value suits the operand; otherwise what it should be. */
+/* Returns NULL if the value suits the operand; otherwise what it should be. */
 static const char *expectation(enum operand operand, const struct json_node *v)
 {
     bool is_number = v->kind == JSON_KIND_NUMBER;

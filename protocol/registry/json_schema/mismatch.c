@@ -8,7 +8,7 @@
 
 enum { PATH_BYTES = 100, CAUSE_BYTES = 150 };
 
-/* Built from its end. Of a path that is too long, the beginning is left out. */
+/* A value's path, built from its end. A path that is too long loses its beginning. */
 struct path {
     char text[PATH_BYTES];
     size_t start;

@@ -3,12 +3,12 @@
 
 #include "protocol/registry/json_schema/subschema.h"
 
-/* Cheap to record, because most mismatches only rule out one alternative. */
+/* Describes a failed check. It must be cheap to record, because most mismatches only rule out one alternative. */
 struct mismatch {
     const struct rule *rule; /* NULL for the schema `false` */
     const struct json_node *value;
-    int32_t depth;     /* of the value in the payload */
-    struct bytes name; /* of a property that is missing or has an invalid name */
+    int32_t depth;     /* nesting depth of the value in the payload */
+    struct bytes name; /* the property that is missing or has an invalid name */
     int64_t found;     /* a length, or a number of items, properties or matching alternatives */
 };
 

@@ -9,8 +9,8 @@
 struct schema_pattern;
 struct schema_matcher;
 
-/* ERR_MALFORMED if the text is invalid in every dialect, such as an unclosed bracket. ERR_UNSUPPORTED if it may be valid but cannot
- * be run. ERR_NOMEM. */
+/* Returns ERR_MALFORMED if the text is invalid in every dialect, such as an unclosed bracket. Returns
+ * ERR_UNSUPPORTED if it may be valid but cannot be run. Can fail with ERR_NOMEM. */
 enum err schema_pattern_compile(struct arena *arena, struct bytes text,
                                 const struct schema_pattern **out);
 
@@ -20,8 +20,8 @@ struct schema_search {
     struct schema_matcher *matcher;
 };
 
-/* Does the pattern match anywhere in `text`, which must be valid UTF-8? ERR_LIMIT if the steps run out or the match needs too much
- * memory; ERR_NOMEM. Neither leaves a reason. */
+/* Searches for the pattern anywhere in `text`, which must be valid UTF-8. Returns ERR_LIMIT if the steps run out
+ * or the match needs too much memory. Can also fail with ERR_NOMEM. Neither error sets err_reason(). */
 enum err schema_pattern_search(const struct schema_pattern *p, struct bytes text,
                                struct schema_search *search, bool *found);
 void schema_search_deinit(struct schema_search *search);

@@ -14,12 +14,13 @@ struct schema_place {
     const struct json_node *json;
     struct schema_resource *resource; /* the innermost resource that contains the value */
     struct subschema *subschema;      /* set by the compiler */
-    struct schema_place *next;        /* in the compiler's queue */
+    struct schema_place *next;        /* next place in the compiler's queue */
 };
 
 /* A URI or an anchor by which a place can be reached. */
 struct resolver_name {
-    int32_t scope; /* a resource's number for its anchors; a document's, negated, for URIs */
+    /* For an anchor, the resource's number; for a URI, the document's number, negated. */
+    int32_t scope;
     int32_t order; /* the order in which the names were added */
     struct bytes text;
     struct schema_place *place;
@@ -33,15 +34,15 @@ struct resolver {
     int32_t resource_count;
 };
 
-/* Indexes the ids and anchors of the schema and of all that it references, directly or not. ERR_LIMIT, ERR_NOMEM. Call
- * resolver_deinit() whatever the result. */
+/* Indexes the ids and anchors of the schema and of all that it references, directly or not. Can fail with
+ * ERR_LIMIT or ERR_NOMEM. Call resolver_deinit() whatever the result. */
 enum err resolver_init(struct resolver *r, struct arena *arena, const struct json_schema *schema);
 void resolver_deinit(struct resolver *r);
 
 /* The place of a value. If it has none yet, it gets one in `resource`. NULL if memory is exhausted. */
 struct schema_place *resolver_place(struct resolver *r, const struct json_node *json,
                                     struct schema_resource *resource);
-/* Sets *out to the target, or to NULL if there is none. ERR_LIMIT, ERR_NOMEM. */
+/* Sets *out to the target, or to NULL if there is none. Can fail with ERR_LIMIT or ERR_NOMEM. */
 enum err resolver_find(struct resolver *r, const struct schema_resource *from,
                        struct bytes reference, struct schema_place **out);
 /* True if the URI names one of the specification's own schemas. */

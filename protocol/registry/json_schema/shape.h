@@ -46,8 +46,8 @@ struct shapes {
 
 /* Follows references. A subschema always gets the same shape. NULL if the arena is exhausted. */
 struct shape *shape_of(struct shapes *shapes, const struct subschema *s);
-/* Makes the parts of a combination, without duplicates and in an order that does not depend on the schema's. False if the arena is
- * exhausted. */
+/* Makes the parts of a combination, without duplicates and in an order that does not depend on the schema's.
+ * Returns false if the arena is exhausted. */
 bool shape_expand(struct shapes *shapes, struct shape *shape);
 /* For messages: "a string", "an enum". */
 const char *shape_name(const struct shape *shape);

@@ -65,7 +65,7 @@ static const struct keyword_info keywords[KEYWORD_COUNT] = {
     ROW(UNEVALUATED_ITEMS, "unevaluatedItems", SCHEMA, ARRAYS, 2019),
     ROW(UNEVALUATED_PROPERTIES, "unevaluatedProperties", SCHEMA, OBJECTS, 2019),
     ROW(DEFS, "$defs", SCHEMA_MAP, 0, 2019),
-    /* In no draft: as in Confluent, a definition is compiled only if a reference uses it. */
+    /* The range of drafts is empty on purpose. As in Confluent, a definition is compiled only if a reference uses it. */
     [KEYWORD_DEFINITIONS] = {"definitions", OPERAND_SCHEMA_MAP, 0, DRAFT_2020, DRAFT_4},
     ROW(TITLE, "title", TEXT, 0, 4),
     ROW(DESCRIPTION, "description", TEXT, 0, 4),

@@ -89,7 +89,7 @@ enum { TYPE_INTEGER = JSON_KIND_OBJECT + 1, TYPE_COUNT, TYPES_ALL = (1 << TYPE_C
 struct keyword_info {
     const char *name;
     enum operand operand;
-    uint32_t applies_to; /* values of other types pass */
+    uint32_t applies_to; /* set of types that the keyword checks; values of other types pass */
     enum draft first, last;
 };
 
@@ -111,7 +111,8 @@ struct rule {
         const struct string_format *format;     /* NULL if it is only an annotation */
         struct bytes dynamic_anchor;            /* null if the reference is static */
         struct {
-            const struct json_node **sorted; /* const, enum and required */
+            /* The sorted values of `const`, `enum` or `required`. */
+            const struct json_node **sorted;
             int32_t sorted_count;
             int64_t heaviest; /* the largest json_schema_weight() of the sorted values */
         };
@@ -131,7 +132,7 @@ struct schema_resource {
     const struct json_node *json;
     const struct schema_resource *document; /* the outermost resource */
     struct bytes uri;
-    int32_t number; /* from 1 */
+    int32_t number; /* resources are numbered from 1 */
     enum draft draft;
     bool is_draft_unknown, is_used;
     struct dynamic_anchor *dynamic_anchors;
@@ -141,7 +142,7 @@ struct subschema {
     const struct json_node *json; /* an object or a boolean */
     struct schema_resource *resource;
     uint64_t keywords;  /* one bit per enum keyword */
-    struct rule *rules; /* one per bit, in the same order */
+    struct rule *rules; /* one rule per bit of `keywords`, in the same order */
     bool is_target;     /* a reference points here, so there may be several paths */
 };
 
@@ -159,10 +160,10 @@ struct json_schema {
 const struct keyword_info *json_schema_keyword(enum keyword keyword);
 /* The keyword of this name in any draft; KEYWORD_COUNT if there is none. */
 enum keyword json_schema_keyword_named(struct bytes name);
-/* As in `type`, for an enum json_kind or TYPE_INTEGER. */
+/* Returns the name that the keyword `type` uses for an enum json_kind or TYPE_INTEGER. */
 const char *json_schema_type_name(int type);
 
-/* NULL if the subschema does not have the keyword. */
+/* Returns NULL if the subschema does not have the keyword. */
 static inline const struct rule *json_schema_rule(const struct subschema *s, enum keyword keyword)
 {
     uint64_t bit = UINT64_C(1) << keyword;

@@ -65,7 +65,7 @@ static size_t kept_bytes(struct bytes base, struct bytes reference)
     return kept;
 }
 
-/* Works in place, and returns the new length. */
+/* Removes "." and ".." segments in place, and returns the new length. */
 static size_t remove_dot_segments(uint8_t *at, size_t len)
 {
     struct bytes uri = {at, len};

@@ -14,10 +14,11 @@ struct validator {
     struct schema_search search; /* its step budget limits the whole validation */
     enum err err;
     struct mismatch mismatch;
-    int32_t nesting;  /* of the subschemas being applied */
+    int32_t nesting;  /* nesting depth of the subschemas being applied */
     int32_t trials;   /* how many of the subschemas being applied are alternatives */
     struct buf marks; /* a stack of flags: which items or members of a value have been evaluated */
-    struct map results; /* of references that were costly to check within an alternative */
+    /* Cached results of references that were costly to check within an alternative. */
+    struct map results;
 };
 
 enum { NO_MARKS = -1 };
@@ -27,14 +28,14 @@ struct visit {
     const struct visit *outer;
     const struct subschema *schema;
     const struct json_node *value;
-    int32_t depth; /* of the value */
-    /* where the value's flags begin in the validator's; NO_MARKS if none are needed */
+    int32_t depth; /* nesting depth of the value */
+    /* Where the value's flags begin in validator.marks; NO_MARKS if no flags are needed. */
     ptrdiff_t marks;
 };
 
 typedef bool rule_check(struct validator *v, const struct visit *at, const struct rule *rule);
 
-/* False if the work allowed is used up, or `err` is set. */
+/* Returns false if the work allowed is used up, or `err` is set. */
 static inline bool validator_spend(struct validator *v, int64_t steps)
 {
     v->search.steps -= steps;

@@ -316,7 +316,7 @@ struct shape {
     const char *name;
     enum protobuf_well_known well_known;
     bool is_repeated;
-    enum protobuf_kind kinds[6]; /* of the fields from number 1 on */
+    enum protobuf_kind kinds[6]; /* field types, from field number 1 on */
 };
 
 static bool has_shape(const struct protobuf_type *type, const struct shape *shape)

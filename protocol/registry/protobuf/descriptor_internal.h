@@ -82,6 +82,6 @@ struct protobuf_item protobuf_descriptor_get(struct descriptor_reader *d, struct
 /* Converts an options message. Options that Confluent does not know are dropped. */
 struct protobuf_list protobuf_options_read(struct descriptor_reader *d,
                                            enum protobuf_options_of owner, struct bytes encoded);
-/* The reverse: writes normalized options as field `number`, unless none of them is known. */
+/* Writes normalized options as field `number`, unless none of them is known. */
 void protobuf_options_write(struct protobuf_writer *w, enum protobuf_options_of owner,
                             struct protobuf_list options, int32_t number);

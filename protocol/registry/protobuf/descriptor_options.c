@@ -19,7 +19,7 @@ struct known_option {
     const char *name;
     int32_t number;
     enum protobuf_kind kind;
-    /* of an enum, each followed by a space; counted from 0 or from a number before them */
+    /* The names of an enum's values, each followed by a space. They are numbered from 0, or from a number that precedes them. */
     const char *values;
     const struct known_option *members;
     uint32_t flags;
@@ -146,7 +146,7 @@ static const struct known_option method_options[] = {
     {FEATURES(35)},
     {0}};
 
-/* By enum protobuf_options_of. */
+/* Indexed by enum protobuf_options_of. */
 static const struct known_option *const tables[] = {file_options,  message_options, field_options,
                                                     oneof_options, range_options,   enum_options,
                                                     value_options, service_options, method_options};
@@ -177,7 +177,7 @@ static bool next_value(struct enum_walk *w)
     return false;
 }
 
-/* Empty if the enum has no such value. */
+/* Returns an empty result if the enum has no such value. */
 static struct bytes value_name(const struct known_option *known, uint64_t number)
 {
     for (struct enum_walk w = walk_of(known); next_value(&w);) {
@@ -204,7 +204,7 @@ static void order_parameter(struct protobuf_list items)
     }
 }
 
-/* NULL if the value is dropped. */
+/* Returns NULL if the value is dropped. */
 static struct protobuf_option *read_option(struct descriptor_reader *d,
                                            const struct known_option *known,
                                            const struct protobuf_item *item)
@@ -254,7 +254,7 @@ static struct bytes merged_parts(struct descriptor_reader *d, struct bytes encod
     return (struct bytes){at, len};
 }
 
-/* A repeated field is one list inside a value, and several options at the top. */
+/* A repeated field becomes one list inside an option's value, but several options at the top level. */
 static struct protobuf_list read_members(struct descriptor_reader *d,
                                          const struct known_option *table, struct bytes encoded,
                                          bool is_nested)

@@ -17,8 +17,8 @@ enum protobuf_wire {
 struct protobuf_item {
     int32_t number;
     enum protobuf_wire wire;
-    uint64_t bits;      /* of a varint or a fixed-size value */
-    struct bytes bytes; /* of a length-prefixed value or a group; a view of the input */
+    uint64_t bits;      /* content of a varint or a fixed-size value */
+    struct bytes bytes; /* content of a length-prefixed value or a group; points into the input */
 };
 
 static inline struct varint_reader protobuf_reader_of(struct bytes b)
@@ -32,7 +32,7 @@ enum protobuf_wire protobuf_wire_of(enum protobuf_kind kind);
 /* The readers return ERR_MALFORMED with a reason. */
 /* Reads the number and the wire type. */
 enum err protobuf_read_tag(struct varint_reader *r, struct protobuf_item *item);
-/* Reads the value for the tag in `item`. ERR_LIMIT if a group takes `depth` past SCHEMA_DATA_NESTING_MAX. */
+/* Reads the value for the tag in `item`. Returns ERR_LIMIT if a group takes `depth` past SCHEMA_DATA_NESTING_MAX. */
 enum err protobuf_read_value(struct varint_reader *r, struct protobuf_item *item, int32_t depth);
 /* Reads a tag and its value. */
 enum err protobuf_read_item(struct varint_reader *r, struct protobuf_item *item, int32_t depth);
@@ -45,7 +45,7 @@ struct protobuf_writer {
 
 void protobuf_put_varint(struct protobuf_writer *w, uint64_t value);
 void protobuf_put_tag(struct protobuf_writer *w, int32_t number, enum protobuf_wire wire);
-/* A varint or a fixed-size value, without a tag. */
+/* Writes a varint or a fixed-size value, without a tag. */
 void protobuf_put_bits(struct protobuf_writer *w, enum protobuf_wire wire, uint64_t bits);
 /* These write a whole field. */
 void protobuf_put_integer(struct protobuf_writer *w, int32_t number, int64_t value);

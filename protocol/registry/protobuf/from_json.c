@@ -406,7 +406,7 @@ static enum err write_time(struct encoder *e, bool is_timestamp, struct bytes te
     return OK;
 }
 
-/* "aB,c" has the paths a_b and c. */
+/* Encodes a FieldMask. For example, "aB,c" becomes the paths a_b and c. */
 static enum err write_field_mask(struct encoder *e, const struct json_node *node,
                                  const struct protobuf_path *path)
 {

@@ -26,7 +26,8 @@ static void add_reading(struct protobuf_readings *r, const struct protobuf_type 
     }
 }
 
-/* The likelier readings come first: no implicit type is counted, then all are, then fewer. */
+/* Adds the nested messages that an index can mean, likeliest first. The client may have counted none of the
+ * implicit types, all of them, or only some. */
 static void add_nested(struct protobuf_readings *r, const struct protobuf_type *scope,
                        int32_t index)
 {

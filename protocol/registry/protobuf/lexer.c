@@ -31,7 +31,7 @@ static bool is_word_character(uint8_t c)
     return is_identifier_character(c) || c == '.' || c == '-' || c == '+';
 }
 
-/* UINT32_MAX, which exceeds every base, for anything but a hexadecimal digit. */
+/* Returns the value of a hexadecimal digit. For any other character returns UINT32_MAX, which exceeds every base. */
 static uint32_t digit_value(uint8_t c)
 {
     return (uint32_t)hex_value(c);
@@ -270,7 +270,7 @@ bool protobuf_is_word(struct bytes text)
     return text.len > 0 && !is_sign(text);
 }
 
-/* Never null, so that callers need not check for an exhausted arena. */
+/* Copies the text into the arena. Never returns null, so that callers need not check for an exhausted arena. */
 static struct bytes keep(struct protobuf_lexer *l, struct bytes text)
 {
     struct bytes copy = text.len == 0 ? BYTES("") : arena_copy(l->arena, text);
@@ -299,7 +299,7 @@ struct bytes protobuf_take_identifier(struct protobuf_lexer *l, const char *what
 
 struct bytes protobuf_take_name(struct protobuf_lexer *l, const char *what)
 {
-    uint8_t joined[PROTOBUF_NAME_BYTES_MAX + 1]; /* with a leading dot */
+    uint8_t joined[PROTOBUF_NAME_BYTES_MAX + 1]; /* has room for a leading dot */
     struct protobuf_lexer start = *l;
     size_t len = 0;
 

@@ -51,9 +51,9 @@ bool protobuf_until(struct protobuf_lexer *l, const char *closing);
 
 /* `what` names the token in an error. */
 struct bytes protobuf_take_identifier(struct protobuf_lexer *l, const char *what);
-/* Identifiers joined by dots, possibly with a leading dot. */
+/* Reads identifiers joined by dots, possibly with a leading dot. */
 struct bytes protobuf_take_name(struct protobuf_lexer *l, const char *what);
-/* Any word. A sign may be separated from it. */
+/* Reads any word. White space may separate a sign from the rest of the word. */
 struct bytes protobuf_take_word(struct protobuf_lexer *l, const char *what);
 int32_t protobuf_take_int32(struct protobuf_lexer *l, const char *what);
 /* Joins adjacent literals. See protobuf_unescape() for `is_binary`. */
@@ -66,8 +66,8 @@ bool protobuf_is_name(struct bytes text);
 bool protobuf_is_word(struct bytes text);
 /* Reads a decimal, octal or hexadecimal integer without a sign. */
 bool protobuf_parse_integer(struct bytes text, uint64_t *out);
-/* Appends a literal's content. A numeric escape is a byte if `is_binary`, and otherwise a Latin-1 character, as in Confluent.
- * ERR_MALFORMED for an incomplete escape. */
+/* Appends a literal's content. A numeric escape is a byte if `is_binary`, and otherwise a Latin-1 character, as in
+ * Confluent. Returns ERR_MALFORMED for an incomplete escape. */
 enum err protobuf_unescape(struct bytes text, bool is_binary, struct buf *out);
 /* Appends text with the escapes that a literal needs. If `is_binary`, everything except printable ASCII is escaped. */
 enum err protobuf_escape(struct bytes text, bool is_binary, struct buf *out);

@@ -12,7 +12,7 @@
 struct protobuf_path {
     const struct protobuf_path *parent;
     struct bytes name;
-    int32_t index; /* in a JSON array; -1 otherwise */
+    int32_t index; /* position in a JSON array, or -1 */
     int32_t depth; /* the number of enclosing messages */
 };
 
@@ -25,21 +25,22 @@ static inline struct protobuf_path protobuf_path_to(const struct protobuf_path *
 /* Like fail(), with the path before the text. The text may quote err_reason(). */
 enum err protobuf_fail_in(enum err code, const struct protobuf_path *path, const char *format, ...)
     PRINTF_LIKE(3, 4);
-/* ERR_LIMIT if a message at `path` is nested too deeply. */
+/* Returns ERR_LIMIT if a message at `path` is nested too deeply. */
 enum err protobuf_check_depth(const struct protobuf_path *path);
 
-/* A reading is a message type that a payload's indexes can mean. These are all of them, the likeliest first. */
+/* The message types ("readings") that a payload's indexes can refer to, likeliest first. */
 struct protobuf_readings {
     int32_t count;
     const struct protobuf_type *types[PROTOBUF_READINGS_MAX];
 };
 
-/* Reads the indexes and removes them from `payload`. There is at least one reading. ERR_MALFORMED. */
+/* Reads the indexes and removes them from `payload`. There is at least one reading. Can fail with ERR_MALFORMED. */
 enum err protobuf_read_indexes(const struct protobuf_file *file, struct bytes *payload,
                                struct protobuf_readings *out);
 /* Keeps only the readings that fit `body` best. */
 void protobuf_keep_best(struct protobuf_readings *readings, struct bytes body);
-/* Writes the indexes of the message called `name`, with or without its package; null selects the first. ERR_MALFORMED. */
+/* Writes the indexes of the message called `name`, with or without its package; null selects the first. Can fail
+ * with ERR_MALFORMED. */
 enum err protobuf_write_indexes(const struct protobuf_file *file, struct bytes name,
                                 struct protobuf_writer *w, const struct protobuf_type **out);
 
@@ -51,12 +52,12 @@ struct protobuf_value {
 
 /* Orders values by field number. */
 int protobuf_by_field(const void *a, const void *b);
-/* Decodes one level of a message that protobuf_check_encoding() accepted. `parts` are the values whose bytes merge into this
- * message. The result is sorted by field number, without unknown fields and without the members of oneofs that were replaced. The
- * caller checks `scratch`. */
+/* Decodes one level of a message that protobuf_check_encoding() accepted. `parts` are the values whose bytes merge
+ * into this message. The result is sorted by field number, without unknown fields and without the members of
+ * oneofs that were replaced. The caller must check whether `scratch` is exhausted. */
 struct protobuf_list protobuf_decode(struct arena *scratch, const struct protobuf_type *type,
                                      struct protobuf_list parts);
-/* `parts` for a message that is all of `body`. */
+/* Returns the `parts` argument of protobuf_decode() for a message that consists of `body`. */
 struct protobuf_list protobuf_whole(struct arena *scratch, struct bytes body);
 
 enum protobuf_fit {
@@ -70,11 +71,12 @@ enum protobuf_fit protobuf_fit_of(const struct protobuf_type *type, struct bytes
 /* Checks everything except required fields. */
 enum err protobuf_check_encoding(const struct protobuf_type *type, struct bytes body,
                                  const struct protobuf_path *path);
-/* ERR_MALFORMED if a required field has no value in `values`, which are sorted and begin with a pointer to their field. */
+/* Returns ERR_MALFORMED if a required field has no value in `values`, which are sorted and begin with a pointer to
+ * their field. */
 enum err protobuf_check_required(const struct protobuf_type *type, struct protobuf_list values,
                                  const struct protobuf_path *path);
 
-/* The operations of schema_format.h. The caller checks `scratch`. */
+/* The operations of schema_format.h. The caller must check whether `scratch` is exhausted. */
 enum err protobuf_validate(const struct protobuf_file *file, struct bytes payload,
                            struct arena *scratch);
 enum err protobuf_to_json(const struct protobuf_file *file, struct bytes payload,

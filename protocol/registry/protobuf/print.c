@@ -35,7 +35,7 @@ static void put_bytes(struct printer *p, struct bytes text)
     p->is_in_line = text.len == 0 || text.at[text.len - 1] != '\n';
 }
 
-/* A line break may only be the last character. */
+/* Prints the text, in which only the last character may be a line break. */
 static void put(struct printer *p, const char *text)
 {
     put_bytes(p, bytes_of(text));
@@ -93,7 +93,7 @@ static struct protobuf_list options_to_print(struct printer *p, struct protobuf_
 
 typedef void item_printer(struct printer *p, const struct protobuf_option *item);
 
-/* One item per line, with commas, and then `closing`. */
+/* Prints one item per line, with commas, and then `closing`. */
 static void print_items(struct printer *p, struct protobuf_list items, item_printer *print,
                         const char *closing)
 {
@@ -417,7 +417,7 @@ static void print_enum_body(struct printer *p, const struct protobuf_type *type)
     close_block(p);
 }
 
-/* Messages first, then enums. */
+/* Prints the messages first, then the enums. */
 static void print_types(struct printer *p, struct protobuf_list types)
 {
     bool is_first = true;

@@ -3,7 +3,7 @@
 
 #include "protocol/registry/protobuf/tree.h"
 
-/* Appends the stored or the normalized form. Only the normalized form needs a linked file. ERR_LIMIT if `out` is full; the caller
- * checks `scratch`. */
+/* Appends the stored or the normalized form. Only the normalized form needs a linked file. Returns ERR_LIMIT if
+ * `out` is full. The caller must check whether `scratch` is exhausted. */
 enum err protobuf_print(const struct protobuf_file *file, bool normalizes, struct arena *scratch,
                         struct buf *out);

@@ -10,10 +10,10 @@ struct protobuf_time {
 
 enum { PROTOBUF_TIME_TEXT_BYTES = 96 };
 
-/* These write a NUL-terminated string. False if the value is outside the type's range. */
+/* These functions write a NUL-terminated string. They return false if the value is outside the type's range. */
 bool protobuf_format_timestamp(struct protobuf_time value, char text[PROTOBUF_TIME_TEXT_BYTES]);
 bool protobuf_format_duration(struct protobuf_time value, char text[PROTOBUF_TIME_TEXT_BYTES]);
 
-/* False if the text is invalid or the value is outside the type's range. */
+/* Returns false if the text is invalid or the value is outside the type's range. */
 bool protobuf_parse_timestamp(struct bytes text, struct protobuf_time *out);
 bool protobuf_parse_duration(struct bytes text, struct protobuf_time *out);

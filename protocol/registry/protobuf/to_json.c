@@ -17,7 +17,7 @@ struct converter {
 
 struct map_entry {
     struct protobuf_item key;
-    struct protobuf_list value; /* its occurrences */
+    struct protobuf_list value; /* the occurrences of the entry's value field */
 };
 
 static enum err add_message(struct converter *c, const struct protobuf_type *type,
@@ -42,7 +42,7 @@ static struct protobuf_list occurrences(struct protobuf_list values, int32_t num
     return (struct protobuf_list){0};
 }
 
-/* The last occurrence of a scalar counts. Without one it is zero. */
+/* Returns the last occurrence of a scalar field, which overrides the others. Returns zero if the field is absent. */
 static struct protobuf_item last_of(struct protobuf_list same)
 {
     return same.count == 0 ? (struct protobuf_item){.bytes = BYTES("")}
@@ -111,7 +111,7 @@ static enum err add_scalar(struct converter *c, const struct protobuf_field *fie
                          : add_integer(c, field->kind, integer, false);
 }
 
-/* One value that is merged from the occurrences `same`. `path` is that of the value. */
+/* Prints one value, merged from the field's occurrences in `same`. `path` is the value's path. */
 static enum err add_single(struct converter *c, const struct protobuf_field *field,
                            struct protobuf_list same, const struct protobuf_path *path)
 {

@@ -1,6 +1,6 @@
 /* protocol/registry/protobuf/tree.h: the declarations of one .proto file.
  *
- * The parser builds the tree, and protobuf_link() fills in the members marked "linked". After that it is immutable. Everything
+ * The parser builds the tree, and protobuf_link() fills in the members marked "set by the linker". After that it is immutable. Everything
  * lives in one arena. The functions here have no error result: they leave the arena exhausted, and the caller checks that once.
  */
 #pragma once
@@ -9,8 +9,8 @@
 
 enum {
     PROTOBUF_NUMBER_MAX = (1 << 29) - 1, /* the highest field number */
-    PROTOBUF_NAME_BYTES_MAX = 1024,      /* of a name with its package and enclosing messages */
-    PROTOBUF_MAP_KEY = 1,                /* the field numbers of a map entry */
+    PROTOBUF_NAME_BYTES_MAX = 1024, /* longest name, including its package and enclosing messages */
+    PROTOBUF_MAP_KEY = 1,           /* the field numbers of a map entry */
     PROTOBUF_MAP_VALUE = 2,
 };
 
@@ -83,7 +83,7 @@ struct protobuf_option {
     struct protobuf_list items;
     enum protobuf_option_kind kind;
     bool is_extension; /* the name was in parentheses, or in brackets inside a value */
-    const struct protobuf_symbol *extension; /* linked; NULL if it was not found */
+    const struct protobuf_symbol *extension; /* set by the linker; NULL if not found */
 };
 
 struct protobuf_oneof {
@@ -97,18 +97,19 @@ struct protobuf_field {
     struct bytes name;
     struct bytes type_name;                /* as written */
     struct bytes json_name, default_value; /* null unless they were given */
-    struct bytes json_key;                 /* linked: json_name, or the name in camel case */
+    struct bytes json_key; /* set by the linker: json_name, or the name in camel case */
     struct protobuf_list options;
     const struct protobuf_oneof *oneof;
-    const struct protobuf_type *type; /* linked, except for maps and groups; NULL for scalars */
+    /* Set by the linker, except for maps and groups; NULL for scalars. */
+    const struct protobuf_type *type;
     struct protobuf_place place;
     int32_t number;
-    int32_t required_index; /* linked: its position among the message's required fields */
+    int32_t required_index; /* set by the linker: position among the message's required fields */
     enum protobuf_kind kind;
     enum protobuf_label label; /* as written; a map is repeated */
     bool declares_type;        /* written as a map or a group */
     bool is_packed;            /* set by the linker */
-    bool has_presence;         /* linked: a zero value differs from an absent one */
+    bool has_presence;         /* set by the linker: a zero value differs from an absent value */
 };
 
 /* A reserved name, or the numbers from `first` to `last`. */
@@ -117,13 +118,13 @@ struct protobuf_range {
     int32_t first, last;
     bool has_end;                 /* written with "to" */
     bool continues;               /* belongs to the same statement as the range before it */
-    struct protobuf_list options; /* of the whole statement */
+    struct protobuf_list options; /* options of the whole statement */
 };
 
 /* A use of a message by name. */
 struct protobuf_use {
     struct bytes name;
-    const struct protobuf_type *type; /* linked; NULL if it was not found */
+    const struct protobuf_type *type; /* set by the linker; NULL if not found */
     struct protobuf_place place;
 };
 
@@ -147,7 +148,8 @@ struct protobuf_service {
 /* A message, an enum, or the top level of a file. */
 struct protobuf_type {
     struct bytes name;
-    struct bytes full_name; /* linked; without a leading dot; the package for the top level */
+    /* Set by the linker, without a leading dot; for the top level, the package name. */
+    struct bytes full_name;
     const struct protobuf_file *file;
     struct protobuf_place place;
     struct protobuf_list fields; /* in the order of the text, with the members of oneofs */
@@ -156,7 +158,7 @@ struct protobuf_type {
     bool is_enum;
     bool is_implicit; /* declared by a map field or a group */
 
-    /* Linked. A map entry has two fields: the key and then the value. */
+    /* Set by the linker. A map entry has two fields: the key and then the value. */
     bool is_map_entry;
     enum protobuf_well_known well_known;
     int32_t required_count;
@@ -176,7 +178,7 @@ struct protobuf_symbol {
 struct protobuf_import {
     struct bytes path;
     bool is_public;
-    const struct protobuf_file *file; /* linked; NULL if the path is unknown */
+    const struct protobuf_file *file; /* set by the linker; NULL if the path is unknown */
 };
 
 struct protobuf_file {
@@ -208,7 +210,7 @@ struct protobuf_list protobuf_slice(struct protobuf_list list, int32_t first, in
 
 /* Orders any struct here that begins with its name or path. */
 int protobuf_by_name(const void *a, const void *b);
-/* These order fields. */
+/* Comparators for struct protobuf_field. */
 int protobuf_by_number(const void *a, const void *b);
 int protobuf_by_json_key(const void *a, const void *b);
 
@@ -239,7 +241,7 @@ struct bytes protobuf_camel_case(struct arena *arena, struct bytes name, bool ca
 /* Like fail(), with the place before the text. */
 enum err protobuf_fail_at(enum err code, struct protobuf_place place, const char *format, ...)
     PRINTF_LIKE(3, 4);
-/* ERR_NOMEM if the arena is exhausted, else `result`. */
+/* Returns ERR_NOMEM if the arena is exhausted, else `result`. */
 enum err protobuf_unless_exhausted(const struct arena *arena, enum err result);
 
 static inline const struct protobuf_file *protobuf_file_of(const struct schema *schema)
