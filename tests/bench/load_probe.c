@@ -19,7 +19,8 @@ enum {
 };
 
 struct probe_partition {
-    int link; /* to its leader; NO_LINK while that is unknown, and once a write was sent there */
+    /* Connection to the leader; NO_LINK if the leader is unknown or a write has been sent. */
+    int link;
     bool in_flight, written;
 };
 

@@ -36,10 +36,10 @@ struct load_producer {
     struct load_link *link;
     struct load_share share;
     int index;
-    uint64_t sent, answered;       /* batches */
-    struct load_request *requests; /* of batch n at n % depth */
+    uint64_t sent, answered;       /* numbers of batches */
+    struct load_request *requests; /* the request of batch n is at index n % depth */
     int64_t *end_offsets;          /* for each partition, after this producer's last batch */
-    struct buf stamped;            /* open loop: its own copy of the batch */
+    struct buf stamped;            /* in an open loop, this producer's copy of the batch */
 };
 
 /* Initializes `out` with as many records of `record_bytes` as fit into `batch_bytes`, and at least one. Its stamp is 0.

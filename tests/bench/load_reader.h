@@ -16,7 +16,7 @@ struct load_reader {
     struct load_window *window;
     enum load_reading reading;
     struct load_link *link;
-    struct fetch_request_partitions partitions; /* those not finished, with their next offsets */
+    struct fetch_request_partitions partitions; /* unfinished partitions, with their next offsets */
 };
 
 /* The caller has set the first three fields. Takes over the share's memory. */
@@ -25,5 +25,5 @@ void load_reader_deinit(struct load_reader *r);
 /* Sends the next request, unless all partitions are finished. */
 void load_reader_send(struct load_reader *r);
 void load_reader_on_response(struct load_reader *r, const struct fetch_response *response);
-/* Whether it has read up to these offsets, which are indexed by partition. */
+/* Returns true if the reader has read up to these offsets, which are indexed by partition. */
 bool load_reader_has_reached(const struct load_reader *r, const int64_t *end_offsets);

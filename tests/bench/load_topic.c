@@ -43,7 +43,7 @@ static int broker_index(struct load_topic *t, const struct env_endpoint *address
     return t->broker_count++;
 }
 
-/* False if the topic is unknown or a partition has no leader. */
+/* Returns false if the topic is unknown or a partition has no leader. */
 static bool take_leaders(struct load_topic *t, const struct metadata_response *r)
 {
     if (r->topics.len != 1 || r->topics.at[0].partitions.len <= 0) {

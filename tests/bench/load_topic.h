@@ -33,7 +33,7 @@ struct load_share load_topic_share(const struct load_topic *t, int index, int co
 /* Does nothing if `from` does not have the partition. */
 void load_share_move(struct load_share *from, struct load_share *to, int32_t partition);
 
-/* The address of a node. False if the response does not list it. */
+/* The address of a node. Returns false if the response does not list it. */
 bool load_broker_address(const struct metadata_response *r, int32_t node_id,
                          struct env_endpoint *out);
 

@@ -12,7 +12,8 @@ enum load_phase { LOAD_WARM, LOAD_MEASURE, LOAD_DRAIN };
 enum load_flow {
     LOAD_PRODUCED, /* latency until the acknowledgement */
     LOAD_FETCHED,  /* latency until a reader has the batch */
-    LOAD_REFUSED,  /* by a broker that is not the leader, for example; without latencies */
+    /* Batches that a broker refused, for example a non-leader; no latency is recorded. */
+    LOAD_REFUSED,
     LOAD_FLOWS
 };
 

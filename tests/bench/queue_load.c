@@ -56,7 +56,7 @@ struct run {
     struct uuid topic_id;
     int batch, active;
     int64_t wanted, claimed, moved;
-    int64_t first_due_ms, spread_ms, key_count; /* zeroes: nothing is scheduled */
+    int64_t first_due_ms, spread_ms, key_count; /* all zero if no messages are scheduled */
     uint64_t begin_us, end_us;
     struct buf records;
     struct worker workers[WORKERS_MAX];
@@ -218,7 +218,7 @@ static void proceed(struct load_link *l)
 
 /* ---- responses ---- */
 
-/* False: the topic or the coordinator is new, and the worker tries again later. */
+/* Returns false if the topic or the coordinator is new, and the worker tries again later. */
 static bool succeeded(struct load_link *l, int16_t api, enum kafka_error error)
 {
     if (error == KAFKA_NONE) {

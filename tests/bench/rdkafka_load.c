@@ -189,7 +189,7 @@ static void take_records(struct run *r, rd_kafka_t *rk)
             continue;
         }
         must("consume", m->err);
-        if ((long)m->len == r->record_bytes) { /* not the probe's records */
+        if ((long)m->len == r->record_bytes) { /* skip the records written by load_probe() */
             wait_for_lag(r, m);
             count_record(r);
         }

@@ -22,7 +22,7 @@ enum {
     BATCH_MAX = 10,
     POLL_S = 20,
     WAKE_US = 10 * 1000,
-    SETTLE_US = 1000 * 1000, /* for the server to read all polls */
+    SETTLE_US = 1000 * 1000, /* time for the server to read all polls */
     CONNECTING_MAX = 64,     /* fewer than a listener's backlog */
     RUN_MS_MAX = 600 * 1000,
     OVERTIME_US = 120 * 1000 * 1000,

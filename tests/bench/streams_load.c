@@ -18,7 +18,7 @@
 
 enum {
     MEMBERS = 1000,
-    THREADS = 4, /* of a process */
+    THREADS = 4, /* members per process */
     SUBTOPOLOGIES = 100,
     PARTITIONS = 100,
     TASKS = SUBTOPOLOGIES * PARTITIONS,
@@ -39,11 +39,12 @@ struct member {
     enum phase phase;
     int incarnation;
     int32_t epoch, task_count;
-    bool is_settled; /* its last response had no status and no new tasks */
+    bool is_settled; /* the member's last response had no status and no new tasks */
 };
 
 struct task {
-    const struct member *owner, *first_owner; /* the latter: at the end of the first window */
+    /* first_owner is the owner at the end of the first window. */
+    const struct member *owner, *first_owner;
     bool has_moved;
 };
 
@@ -185,7 +186,7 @@ static void heartbeat_answered(struct load_link *l,
     send_heartbeat(l, &out->active_tasks);
 }
 
-/* One at a time, because a thousand connections at once overflow Kafka's listen queue. */
+/* Connects one member at a time, because a thousand connections at once overflow Kafka's listen queue. */
 static void connect_next(struct run *r)
 {
     if (r->load.count < MEMBERS) {

@@ -74,7 +74,7 @@ TEST(readers_of_committed_records_stop_at_the_oldest_open_transaction)
     struct rig *rig = rig_with_topic(arena);
 
     rig_fill(rig, "t", 0, 2);
-    put_records(rig, 5); /* 2 */
+    put_records(rig, 5); /* offset 2 */
     rig_fill(rig, "t", 0, 1);
     for (int8_t isolation = 0; isolation <= 1; isolation++) {
         struct served *s = fetch(rig, 0, isolation, 0);
@@ -117,12 +117,12 @@ TEST(what_was_aborted_is_named_with_its_first_offset)
     struct rig *rig = rig_with_topic(arena);
 
     for (int64_t id = 5; id < 8; id++) {
-        put_records(rig, id); /* 0, 1, 2 */
+        put_records(rig, id); /* offsets 0, 1 and 2 */
     }
     put_marker(rig, 6, false);
     put_marker(rig, 5, true);
     put_marker(rig, 7, false);
-    put_records(rig, 6); /* 6 */
+    put_records(rig, 6); /* offset 6 */
     put_marker(rig, 6, false);
     sync_all(rig);
     struct served *s = fetch(rig, 0, 1, 0);
@@ -214,7 +214,8 @@ TEST(no_transaction_begins_that_could_not_be_remembered_as_aborted)
     CHECK(bytes_find(served_produced(s)->error_message, '.') > 0);
     CHECK_EQ(plog_end(rig_log(rig, "t", 0)), 0);
     served_end(s);
-    transactions_start_moved(t, TRANSACTIONS_REMEMBERED_MAX + 2); /* drops more than half of them */
+    /* Drops more than half of the aborted transactions. */
+    transactions_start_moved(t, TRANSACTIONS_REMEMBERED_MAX + 2);
     s = produce_in_transaction(rig);
     CHECK_EQ(served_produced(s)->error_code, KAFKA_NONE);
     served_end(s);
@@ -341,7 +342,8 @@ TEST(a_marker_that_comes_late_ends_no_other_transaction)
     late.only_at = true;
     late.stand = (struct producer_fence){-1, -1};
     marker_submit(&rig->cores[0], &late);
-    CHECK_EQ(late.error, KAFKA_CONCURRENT_TRANSACTIONS); /* and reports the current state */
+    /* The rejection also reports the current state. */
+    CHECK_EQ(late.error, KAFKA_CONCURRENT_TRANSACTIONS);
 
     struct marker again = late;
     marker_submit(&rig->cores[0], &again);

@@ -26,10 +26,10 @@ enum {
     FILE_BYTES_MAX = 1 << 20,
     TURNS = 200,
     PIECE_HEAD = 3,
-    CRC_AT = 4, /* in everything but batches; covers the bytes from CRC_FROM on */
+    CRC_AT = 4, /* checksum position, except in batches; covers the bytes from CRC_FROM on */
     CRC_FROM = 8,
     BATCH_CRC_AT = 17,
-    HEADER_BYTES = 72, /* of a journal file */
+    HEADER_BYTES = 72, /* size of a journal file's header */
     HEADER_AT_GENERATION = 32,
     HEADER_AT_FIRST = 40,
     HEADER_AT_SALT = 56,
@@ -54,7 +54,7 @@ struct journals {
     struct sim_disk *disk;
     struct buf file;
     int count;
-    uint64_t sequence; /* of the next group */
+    uint64_t sequence; /* sequence number of the next group */
 };
 
 static void journal_end(struct journals *j)

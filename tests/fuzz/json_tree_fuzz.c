@@ -21,7 +21,8 @@ static void check_with_jansson(struct bytes text, enum err ours)
                                 JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
 
     if (theirs != NULL) {
-        ASSERT(ours != ERR_MALFORMED || bytes_find(text, 0) >= 0); /* it ignores some NUL bytes */
+        /* Jansson ignores some NUL bytes. */
+        ASSERT(ours != ERR_MALFORMED || bytes_find(text, 0) >= 0);
     } else if (ours == OK) {
         ASSERT(json_error_code(&error) == json_error_numeric_overflow ||
                json_error_code(&error) == json_error_null_byte_in_key);

@@ -8,7 +8,7 @@
 
 enum { FORMS_BYTES_MAX = 256 << 20 };
 
-/* Null past a limit. */
+/* Returns the printed schema, or null if a limit is exceeded. */
 static inline struct bytes printed(struct arena *arena, const struct schema *s,
                                    enum schema_form form)
 {

@@ -97,7 +97,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     arena_init(&scratch, MEMORY_BYTES);
     batch_builder_init(&b, MEMORY_BYTES);
-    for (int i = 0; i < 2; i++) { /* the second record takes the shortcuts */
+    for (int i = 0; i < 2; i++) { /* the second record takes the fast paths */
         ASSERT(batch_builder_add(&b, &record) == OK);
     }
     ASSERT(validate(&options, &b, CODEC_NONE) == validate(&options, &b, CODEC_SNAPPY));

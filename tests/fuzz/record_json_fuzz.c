@@ -45,8 +45,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     arena_init(&arena, ARENA_BYTES);
     if (record_json_parse(&arena, (struct bytes){data, size}, &r) == OK) {
-        r.key_decoded = r.value_decoded =
-            (struct record_decoded){0}; /* only a decoder's are printed */
+        /* These fields can be printed only if a decoder has set them. */
+        r.key_decoded = r.value_decoded = (struct record_decoded){0};
         check_printed(&arena, &r);
     }
     arena_deinit(&arena);

@@ -13,7 +13,7 @@ enum {
     HEAD = 2,
     FILE_BYTES_MAX = 1 << 16,
     WRITTEN_BYTES_MAX = 1 << 20,
-    CRC_AT = 4, /* in checkpoint and index; covers all later bytes */
+    CRC_AT = 4, /* checksum position in a checkpoint or index; covers all later bytes */
     CRC_FROM = 8,
     PRODUCERS_CRC_AT = 12, /* covers everything but the checksum itself */
     PRODUCERS_CRC_END = 16,

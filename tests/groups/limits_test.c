@@ -237,7 +237,7 @@ TEST(the_subscriptions_of_a_share_group_are_limited)
                                                             names_of(h, TOPICS, 4)};
 
     CHECK_EQ(share_join(h, "s", "first", v.subscribed_topic_names), KAFKA_NONE);
-    /* Joins would sort all subscriptions each time. */
+    /* Add the members directly, because each join would sort all subscriptions. */
     coordinator_begin(&h->groups->base);
     for (int i = 1; i < MEMBERS; i++) {
         share_put_member(h->groups, group_find(h->groups, BYTES("s")), bytes_of(name_of(h, i, 4)),

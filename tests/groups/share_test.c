@@ -200,7 +200,7 @@ TEST(a_share_member_is_asked_back_when_its_assignment_is_due)
     fake_wait(h, 1000);
     (void)beat(h, "c", 0, "x");
     b = beat(h, "b", b->member_epoch, NULL);
-    CHECK(b->member_epoch == 4 && b->assignment == NULL); /* its partitions are the same */
+    CHECK(b->member_epoch == 4 && b->assignment == NULL); /* b keeps its partitions */
     fake_host_end(h);
 }
 

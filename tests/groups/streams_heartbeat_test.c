@@ -232,9 +232,9 @@ TEST(a_streams_member_changes_between_active_and_standby_without_a_gap)
     CHECK_STREAMS(h, "3 23/01", .member = "b", .epoch = 3, .owned = "/01");
     CHECK_STREAMS(h, "-1 -", .member = "a", .epoch = -1);
     CHECK_STREAMS(h, "4 0123", .member = "b", .epoch = 3, .owned = "23/01");
-    /* That response is lost. The member's standby copies do not get it fenced. */
+    /* The previous response is lost. Reporting its old standby tasks must not get the member fenced. */
     CHECK_STREAMS(h, "4 0123", .member = "b", .epoch = 3, .owned = "23/01");
-    /* So is that one. Another thread of its process must wait until it has closed those copies. */
+    /* This response is lost too. Another member of the same process must wait until "b" has closed its standby tasks. */
     CHECK_STREAMS(h, "5 ", .member = "c", .process = "b");
     CHECK_STREAMS(h, "4 23", .member = "b", .epoch = 4, .owned = "23/01");
     CHECK_STREAMS(h, "5 -", .member = "c", .epoch = 5);

@@ -26,7 +26,8 @@ struct tasks {
     uint32_t active, standby; /* a bit for each of task_names */
 };
 
-/* Like Kafka's client, it applies an assignment some time after it arrives, and reports its tasks only after a change or an error. */
+/* A simulated member. Like Kafka's client, it applies an assignment some time after it arrives, and reports its
+ * tasks only after a change or an error. */
 struct client {
     char id[16];
     const char *process, *instance;

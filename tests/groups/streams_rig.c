@@ -64,7 +64,7 @@ static int32_t partition_of(char task)
     return task >= 'a' ? task - 'a' : task - '0';
 }
 
-/* Up to a slash or the end. Each task gets a list of its own. */
+/* Parses tasks up to a slash or the end of the text. Each task gets a list of its own. */
 static struct streams_group_heartbeat_request_task_ids ids_of(struct arena *a, const char *text)
 {
     struct task_lists lists = task_lists_new(a, (int32_t)strcspn(text, "/"));

@@ -15,10 +15,10 @@ enum { STREAMS_SESSION_MS = 45000, STREAMS_REBALANCE_MS = 10000 };
 struct streams_beat {
     const char *member, *instance, *owned;
     const char *process; /* NULL: the member's id */
-    const char *offsets; /* tasks whose state it has */
+    const char *offsets; /* tasks for which the member has local state */
     const char *tag;     /* the key of a client tag */
     int32_t epoch, topology_epoch, endpoint_epoch;
-    uint16_t port; /* of its endpoint */
+    uint16_t port; /* port of the member's endpoint */
     bool two, shutdown;
 };
 

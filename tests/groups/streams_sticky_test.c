@@ -143,7 +143,8 @@ static void check_kind_is_balanced(const struct sticky_group *g, bool stateful)
     CHECK(most - least <= 1);
 }
 
-/* One owner for each task, the right number of copies in different processes, sorted lists, and balance. */
+/* Checks the assignment: one owner for each task, the right number of copies in different processes, sorted lists,
+ * and balance. */
 static void check_valid(const struct application *app)
 {
     const struct sticky_group *g = &app->group;

@@ -126,7 +126,7 @@ TEST(a_producer_recovers_from_a_timeout_by_an_abort)
     }
 }
 
-/* With or without a timeout before; in the second case InitProducerId itself aborts the transaction. */
+/* Runs with and without an earlier timeout. Without the timeout, InitProducerId itself aborts the transaction. */
 TEST(a_producer_recovers_with_its_old_epoch)
 {
     for (size_t i = 0; i < 4 * COUNT_OF(epochs); i++) {

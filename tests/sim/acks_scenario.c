@@ -17,7 +17,7 @@ enum {
     STALL_US = 1500 * 1000,
     SLOW_SYNC_US = 200 * 1000,
     ELECTION_US = 450 * 1000,
-    ANSWER_US = 10 * 1000, /* from a broker to the client */
+    ANSWER_US = 10 * 1000, /* time for a response to reach the client */
     CUT_ROUNDS_MAX = 5000,
 };
 
@@ -169,7 +169,8 @@ static enum kafka_error produce_sequence(struct script_client *c, int broker, in
                     : KAFKA_NETWORK_EXCEPTION;
 }
 
-/* That error is fatal for a producer. The clock of a suspended machine stands still, so its replica resumes as a leader. */
+/* OUT_OF_ORDER_SEQUENCE_NUMBER is fatal for a producer. The clock of a suspended machine stands still, so its
+ * replica resumes as a leader. */
 SCENARIO(a_replaced_leader_calls_no_batch_out_of_order, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = BROKERS};

@@ -158,7 +158,7 @@ SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
     bands_stage_end(&s);
 }
 
-/* The band of one of the first records becomes another valid one. */
+/* Changes the band of one of the first records to another valid band. */
 static void change_a_band(const struct bands_stage *s, int broker, const char *path)
 {
     (void)sim_disk_flip(sim_node_disk(s->cluster.brokers[broker].machine), path,
@@ -245,7 +245,7 @@ SCENARIO(queue_state_fences_a_deposed_leader, SIM_FEW_SEEDS)
 }
 
 struct opening {
-    struct durable_map *map; /* NULL: it was fenced */
+    struct durable_map *map; /* NULL if the map was fenced */
     bool is_loaded;
 };
 
@@ -322,7 +322,8 @@ SCENARIO(queue_state_is_not_ahead_of_a_log_after_a_power_loss, SIM_FEW_SEEDS)
         char journal[16];
 
         bands_stage_run_for(&s, SECOND_US / 5);
-        (void)snprintf(journal, sizeof(journal), "-%d-", c->index); /* only this core's is slow */
+        /* Only this core's journal is slow. */
+        (void)snprintf(journal, sizeof(journal), "-%d-", c->index);
         sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_SYNC,
                                                           .path_part = journal,
                                                           .nth = 1,

@@ -37,10 +37,10 @@ struct bands_model {
 
 struct bands_user {
     struct bands_stage *stage;
-    struct partition *partition; /* NULL: closed */
+    struct partition *partition; /* NULL while the queue state is closed */
     struct partition_observer observer;
     struct durable_map *state;
-    struct bands_reader *reader; /* NULL: loading */
+    struct bands_reader *reader; /* NULL while the queue state is loading */
     struct bands_model model;
     int64_t version_min, committed_version, valid_end;
     uint64_t marks[BANDS_VERSIONS_MAX], sums[BANDS_VERSIONS_MAX];
@@ -71,7 +71,7 @@ void bands_stage_run_for(struct bands_stage *s, uint64_t us);
 struct bands_user *bands_stage_finish(struct bands_stage *s);
 void bands_stage_end(struct bands_stage *s);
 
-/* NULL: the broker is down or has no replica. */
+/* Returns NULL if the broker is down or has no replica. */
 struct partition *bands_stage_partition(const struct bands_stage *s, int broker);
-/* 0: the record at this offset has no due time. */
+/* Returns the due time of the record at this offset, or 0 if the record has none. */
 int64_t bands_stage_due_ms(const struct bands_stage *s, int64_t offset);

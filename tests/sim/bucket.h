@@ -70,9 +70,9 @@ void bucket_watch(struct bucket *b,
 /* Direct access for tests, without latency or faults. Objects are sorted by key. Slices are valid until the bucket changes. */
 uint32_t bucket_object_count(const struct bucket *b);
 struct bytes bucket_key_at(const struct bucket *b, uint32_t index);
-/* BYTES_NULL if there is no such object. */
+/* Returns BYTES_NULL if there is no such object. */
 struct bytes bucket_read(const struct bucket *b, struct bytes key);
 void bucket_write(struct bucket *b, struct bytes key, struct bytes content);
-/* These two do not call the watcher. The object must exist. */
+/* These two functions damage an object, which must exist. They do not call the bucket_watch() callback. */
 void bucket_lose(struct bucket *b, struct bytes key);
 void bucket_flip_bit(struct bucket *b, struct bytes key, uint64_t position);

@@ -135,10 +135,11 @@ static bool has_stalls(const struct sim_profile *p)
 struct stopping {
     const struct cluster_stage *stage;
     int broker;
-    uint32_t owed; /* partitions that it led and that no other broker has led since */
+    uint32_t owed; /* partitions that the stopping broker led and no other broker has led since */
 };
 
-/* True if one of its cores reaches no other broker, possibly because of this seed's stalls. It cannot transfer leadership then. */
+/* True if a core of the stopping broker reaches no other broker, possibly because of this seed's stalls. It cannot
+ * transfer leadership then. */
 static bool is_cut_off(const struct stopping *x)
 {
     struct node *n = x->stage->brokers[x->broker].node;

@@ -33,7 +33,7 @@ struct cluster_stage {
     int32_t value_bytes_max;     /* 0: up to 50 */
     const char *user;            /* the login of writers, readers and scripts; NULL: no login */
     struct bucket *bucket;       /* the object store, which the teardown frees; may be NULL */
-    /* Before each startup of a broker, to change its settings or its files; may be NULL. */
+    /* Called before each startup of a broker, to change its settings or its files; may be NULL. */
     void (*starting)(struct cluster_stage *s, int broker);
 
     bool at_rest; /* reassignments have stopped */
@@ -75,14 +75,14 @@ void cluster_stage_stop_end(struct cluster_stage *s, int broker);
 /* Starts a nemesis that injects all kinds of faults into all brokers. The caller frees it. */
 struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
                                       uint64_t last_us_max);
-/* The same with only these kinds: bits 1 << enum nemesis_kind. */
+/* Like cluster_stage_nemesis(), but injects only the faults in `kinds`, a mask of 1 << enum nemesis_kind. */
 struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds,
                                          uint64_t gap_us_max, uint64_t last_us_max);
 /* Requests a reassignment of every partition to random brokers, if there is a controller. */
 void cluster_stage_move(struct cluster_stage *s);
 /* Reassigns only partition 0, to these brokers; NULL cancels its reassignment. There must be a controller. */
 void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
-/* The same, but returns false if no controller is available. */
+/* Like cluster_stage_move_first(), but returns false if no controller is available. */
 bool cluster_stage_try_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
 /* Restarts the broker with an empty disk. */
 void cluster_stage_empty(struct cluster_stage *s, int broker);

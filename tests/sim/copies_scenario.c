@@ -74,8 +74,8 @@ SCENARIO(copies_beside_the_original_never_join_it, SIM_FEW_SEEDS)
     if (copies_below(&s, 3) == 0) {
         site_offline(&s.spare, 0, "raft recover");
     }
-    for (int i = 0; i < SITE_NODES * SITE_NODES && run->seed % 3 == 0;
-         i++) { /* they move on alone */
+    /* The copies advance while cut off from the original. */
+    for (int i = 0; i < SITE_NODES * SITE_NODES && run->seed % 3 == 0; i++) {
         sim_net_cut_both(s.home.at[i / SITE_NODES].machine, s.spare.at[i % SITE_NODES].machine);
     }
     for (int round = 0; round < 4; round++) {
@@ -307,7 +307,7 @@ SCENARIO(copies_left_from_another_installation_are_refused, SIM_FEW_SEEDS)
         site_wipe(&s.home, i);
     }
     site_set(&s.home, "weir.feature.level.max", "5");
-    if (run->seed % 2 == 1) { /* it is there while the new cluster forms */
+    if (run->seed % 2 == 1) { /* the last node runs while the new cluster forms */
         site_start(&s.home, LAST);
     }
     for (int i = 0; i < SITE_VOTERS; i++) {

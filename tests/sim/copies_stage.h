@@ -16,7 +16,7 @@ struct site {
     struct site_place {
         struct sim_node *machine;
         struct config *config;
-        struct node *node;       /* NULL: down */
+        struct node *node;       /* NULL while the node is down */
         struct err_kept refusal; /* why the node stopped by itself or failed to start */
     } at[SITE_NODES];
 };

@@ -31,7 +31,7 @@ static uint64_t now_us(const struct watch *w)
     return sim_now(w->stage.run->sim);
 }
 
-/* NULL: the broker has no replica. */
+/* Returns NULL if the broker has no replica. */
 static const struct plog *log_on(const struct cluster_stage *s, int broker)
 {
     struct node *n = s->brokers[broker].node;
@@ -42,7 +42,7 @@ static const struct plog *log_on(const struct cluster_stage *s, int broker)
     return p == NULL ? NULL : p->log;
 }
 
-/* The log start of the broker's replica; -1: it has none. */
+/* Returns the log start of the broker's replica, or -1 if the broker has no replica. */
 static int64_t start_on(const struct cluster_stage *s, int broker)
 {
     return log_on(s, broker) == NULL ? -1 : plog_start(log_on(s, broker));

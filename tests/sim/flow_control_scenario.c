@@ -26,14 +26,14 @@ static const char *const topics[BROKERS] = {"led-by-0", "led-by-1", "led-by-2"};
 struct load {
     struct cluster_stage stage;
     struct script_client *client;
-    int32_t partitions; /* of each topic */
+    int32_t partitions; /* partitions per topic */
     struct bytes batch;
-    uint64_t bytes; /* acknowledged */
+    uint64_t bytes; /* bytes acknowledged */
     uint64_t requests;
     uint64_t elections_before;
 };
 
-/* Message handlers have no context argument. */
+/* Global, because message handlers have no context argument. */
 static struct {
     struct peer_handler handlers[PEER_KIND_MAX];
     void (*take)(struct core *on, const struct peer_message *m);
@@ -211,7 +211,8 @@ SCENARIO(a_follower_with_a_slow_disk_receives_each_byte_once, SIM_FEW_SEEDS)
     uint64_t mean_us = (sim_now(run->sim) - begun_us) / l.requests;
 
     SCENARIO_CHECK(mean_us < SLOW_SYNC_US / 2, "a request takes %" PRIu64 " us", mean_us);
-    produce(&l, SLOW, 0, 1); /* its own producers get room between the copies */
+    /* The slow broker's own producers must not be starved by replication. */
+    produce(&l, SLOW, 0, 1);
     load_end(&l);
 }
 

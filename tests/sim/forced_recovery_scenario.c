@@ -362,7 +362,8 @@ SCENARIO(forced_recovery_follows_the_loss_of_the_only_copy, SIM_FEW_SEEDS)
     if (which == IS_LOST_TOO) {
         takeover_power_on(&s, stale);
     }
-    for (int32_t p = 1; p < NODE_TOPIC_PARTITIONS; p++) { /* they may have the same two brokers */
+    /* Other partitions may be on the same two brokers. */
+    for (int32_t p = 1; p < NODE_TOPIC_PARTITIONS; p++) {
         (void)elect_partition(&s, survivor, ELECTION_UNCLEAN, -1, p);
     }
     cluster_stage_read_again(&s);

@@ -20,7 +20,7 @@
 
 enum {
     NODES = 3,
-    PLACES = NODES + 1, /* the last one duplicates the founder's node id */
+    PLACES = NODES + 1, /* the extra node duplicates the founder's node id */
     PORT = 9092,
     LIVES_MAX = 64,
     TROUBLE_US = 12 * 1000 * 1000,
@@ -32,8 +32,8 @@ enum {
 struct place {
     struct sim_node *machine;
     struct config *config;
-    struct node *node; /* NULL: down */
-    int disk;          /* number of its data directory */
+    struct node *node; /* NULL while the node is down */
+    int disk;          /* number of the node's data directory */
     uint64_t name;     /* the replica id of that disk; 0: not known yet */
 };
 

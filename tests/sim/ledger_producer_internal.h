@@ -115,5 +115,5 @@ struct ledger_response ledger_response_read(struct ledger_producer *p,
 void ledger_pipeline_send(struct ledger_producer *p);
 /* Handles the response for one batch. Returns true when none is left in flight; *error is then the result for all of them. */
 bool ledger_pipeline_on_response(struct ledger_producer *p, int32_t index, enum kafka_error *error);
-/* The connection broke. */
+/* Call when the connection has broken. */
 void ledger_pipeline_down(struct ledger_producer *p);

@@ -53,7 +53,7 @@ static struct txn *find_on(const struct core *c, const char *id, const struct tx
     return NULL;
 }
 
-/* The state of a transactional id at a coordinator; NULL: none has it. */
+/* Returns the state of a transactional id, or NULL if no coordinator has the id. */
 static struct txn *find_txn(const struct ledger_stage *l, const char *id, const struct txns **at)
 {
     struct txn *one = NULL;

@@ -23,7 +23,7 @@ struct ledger_stage_options {
     struct sim *sim;
     uint64_t seed;
     uint16_t port;
-    int server_count;      /* at 10.0.0.1 and up */
+    int server_count;      /* number of brokers, at addresses from 10.0.0.1 on */
     bool steady;           /* see struct ledger */
     uint32_t pause_us_max; /* the producers' longest pause */
     struct node *const *nodes

@@ -134,7 +134,7 @@ static inline struct describe_links_response_link link_describe(struct trio *t)
     return out.links.at[0];
 }
 
-/* Zeroed if the link has no such mirror. */
+/* Returns the topic's mirror, or a zeroed struct if the link has no such mirror. */
 static inline struct describe_links_response_mirror link_mirror(struct trio *t, const char *topic)
 {
     const struct describe_links_response_link link = link_describe(t);

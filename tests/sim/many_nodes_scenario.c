@@ -40,7 +40,7 @@ enum {
 struct place {
     struct sim_node *machine;
     struct config *config;
-    struct node *node;                      /* NULL: down */
+    struct node *node;                      /* NULL while the node is down */
     struct env_endpoint seeds[CONTROLLERS]; /* the other controllers */
     int seed_count;
     const char *data_dir;

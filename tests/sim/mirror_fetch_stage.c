@@ -82,7 +82,7 @@ static void answer_configs(struct fetch_stage *s, struct describe_configs_respon
     out->results.at[0].configs.at[0].value = BYTES("delete");
 }
 
-/* As Kafka: true if the epoch ends before the offset. */
+/* Returns true if the fetch's last epoch ends before the fetch offset, as Kafka checks it. */
 static bool diverges(const struct source_partition *p, const struct fetch_request_partition *q)
 {
     for (int i = 0; q->last_fetched_epoch >= 0 && i < p->available; i++) {

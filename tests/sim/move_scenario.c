@@ -16,7 +16,7 @@ enum {
 
 /* The roles of the five brokers for partition 0. */
 struct cast {
-    int32_t controller; /* has no replica */
+    int32_t controller; /* the controller has no replica */
     int32_t leader, followers[2];
     int32_t newcomer;
 };

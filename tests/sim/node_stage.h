@@ -39,7 +39,7 @@ struct node_stage {
 };
 
 void node_stage_set(struct node_stage *s);
-/* These do nothing while the broker is down. */
+/* These functions do nothing while the broker is down. */
 void node_stage_kill(struct node_stage *s);
 void node_stage_power_off(struct node_stage *s);
 void node_stage_stop(struct node_stage *s);

@@ -30,7 +30,7 @@ struct peers_stage {
     struct stage_node {
         struct sim_node *machine;
         struct config *config;
-        struct node *node; /* NULL: down */
+        struct node *node; /* NULL while the node is down */
         int cores;
         uint64_t memory_bytes;
         struct peer_cluster cluster;

@@ -24,7 +24,7 @@ struct speaker {
     struct plog_key key;
     uint64_t id;
     uint32_t term;
-    uint32_t vote_term, durable_term; /* the terms in which it sent the next two fields */
+    uint32_t vote_term, durable_term; /* the terms in which the replica sent the next two fields */
     uint64_t vote, durable;
 };
 
@@ -46,7 +46,7 @@ struct reign {
         uint64_t leader;
     } terms[TERMS_KEPT];
     uint32_t forced_term;     /* the term of the newest forced recovery that any replica knows */
-    uint32_t truncation_term; /* likewise of the newest truncation */
+    uint32_t truncation_term; /* the term of the newest truncation that any replica knows */
     struct agreement agreement;
     struct shown shown;
     struct ballot ballots[NODES_MAX];

@@ -19,7 +19,7 @@ struct plog_key;
 struct promises;
 
 struct promises *promises_new(void);
-/* After node_new(), before node_start(). */
+/* Starts checking a node. Call after node_new() and before node_start(). */
 void promises_follow(struct promises *p, struct node *n);
 /* Call after the node's process has died. It is safe for a node that was never followed. */
 void promises_leave(struct promises *p, const struct node *n);

@@ -61,22 +61,22 @@ struct job {
     enum job_kind kind;
     int32_t key, priority, delay_ms;
     int32_t producer;       /* all jobs of a key have the same producer */
-    bool is_aborted;        /* its transaction will be aborted */
-    bool is_uncommitted;    /* it is in a transaction whose commit was not requested yet */
+    bool is_aborted;        /* the job's transaction will be aborted */
+    bool is_uncommitted;    /* the commit of the job's transaction was not requested yet */
     int64_t offset;         /* -1: not known yet */
     uint64_t due_us;        /* set when the job is first sent; 0 until then */
     uint64_t fetch_sent_us; /* when the latest fetch that received the job was sent */
     uint64_t ended_us;      /* when an accept or reject was confirmed; 0 until then */
     uint64_t retry_us;      /* the end of the back-off of the last confirmed release */
     uint64_t released_us;   /* when that release was confirmed */
-    uint64_t held_until_us; /* the lock of its holder lasts at least until then */
+    uint64_t held_until_us; /* the holder's lock lasts at least until this time */
     int32_t delivery_count;
     int32_t holder;   /* the last worker that received the job */
     int32_t accepts;  /* accepts that were sent and not definitely rejected */
     bool rejected;    /* a reject was sent */
     bool overtaken;   /* a later job of its key was delivered although this one had not ended */
     bool is_accepted; /* an accept was confirmed before its lock could expire */
-    bool is_dead;     /* it is in the dead-letter topic */
+    bool is_dead;     /* the job is in the dead-letter topic */
 };
 
 struct queue_ledger {

@@ -40,7 +40,8 @@ struct queue_producer {
     int64_t producer_id;
     int16_t epoch;
     int32_t sequence;
-    int32_t acked, built; /* its first unacknowledged job, and its first job not yet in a batch */
+    /* The producer's first unacknowledged job, and its first job not yet in a batch. */
+    int32_t acked, built;
     uint64_t pause_until_us;
     bool stopping;
 };

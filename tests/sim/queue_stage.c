@@ -168,7 +168,8 @@ void queue_stage_set(struct queue_stage *q)
     queue_ledger_fill(&q->ledger);
     create_topics(q);
     configure_group(q);
-    /* Otherwise the first fetch chooses the start, and what is trimmed before that was never the group's. */
+    /* Set the start offset now. Otherwise the first fetch chooses it, and records trimmed before that fetch never
+     * belong to the group. */
     if (q->history > 0 || (q->ledger.features & QUEUE_TRIMS) != 0) {
         for (int32_t i = 0; i < QUEUE_PARTITIONS; i++) {
             write_history(q, i);

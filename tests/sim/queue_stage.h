@@ -17,7 +17,7 @@
 
 enum { QUEUE_WORKERS = 2 * QUEUE_PARTITIONS };
 
-/* The caller zero-initializes it, and sets the fields before `ledger` and the ledger's options. */
+/* The caller zeroes this struct, and sets the fields before `ledger` and the ledger's options. */
 struct queue_stage {
     struct cluster_stage *cluster;
     struct script_client *admin, *owner; /* the owner changes the group's settings */
@@ -39,7 +39,7 @@ struct queue_stage {
 };
 
 void queue_stage_set(struct queue_stage *q);
-/* Starts the clients. `user` NULL: they do not log in. */
+/* Starts the clients. If `user` is NULL, they do not log in. */
 void queue_stage_start(struct queue_stage *q, const char *user);
 /* Call after every event, so that the ledger learns the leaders' epochs and their counts of dropped
  * jobs. */

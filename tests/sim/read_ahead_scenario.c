@@ -81,7 +81,7 @@ static void read_next(struct world *w, int reader)
     }
 }
 
-/* Shortly after the first reader, where its read-ahead is. */
+/* Truncates the log shortly after the first reader's position, inside its read-ahead, and appends new batches. */
 static void truncate_and_append(struct world *w)
 {
     struct storage_host *h = w->host;

@@ -34,7 +34,7 @@ struct place {
     struct world *world;
     struct sim_node *machine;
     struct config *config;
-    struct node *node; /* NULL: down */
+    struct node *node; /* NULL while the node is down */
     struct metadata_change change;
     int creating; /* the topic that is being created, or -1 */
 };
@@ -74,7 +74,7 @@ static void down(void *context, struct sim_node *machine)
     p->creating = -1;
 }
 
-/* False: the machine has lost power meanwhile. */
+/* Returns false if the machine has lost power meanwhile. */
 static bool start(struct world *w, struct sim_node *machine)
 {
     struct place *p = place_of(w, machine);

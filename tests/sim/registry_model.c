@@ -33,8 +33,8 @@ struct entry {
     enum field_type fields[FIELDS];
     int shared; /* the index of a shared subject; -1 if the schema has its own subject */
     bool is_temporary;
-    bool may_be_gone;  /* its deletion has begun */
-    bool follows_link; /* the cluster had a link before its registration */
+    bool may_be_gone;  /* the schema's deletion has begun */
+    bool follows_link; /* the cluster had a link before the schema was registered */
     int32_t wanted_id;
     int32_t id; /* 0 until acknowledged */
 };

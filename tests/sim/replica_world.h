@@ -35,13 +35,13 @@ struct replica_claim {
 
 struct replica_node_of {
     struct replica_world *world;
-    int number;  /* its node id */
-    uint64_t id; /* its replica id; 0: it has no replica */
+    int number;  /* node id */
+    uint64_t id; /* replica id; 0 if the node has no replica */
     int disks;   /* disks used so far */
     int starts;
     struct sim_node *machine;
     struct config *config;
-    struct node *node; /* NULL: down */
+    struct node *node; /* NULL while the node is down */
     struct core *core; /* the core that owns the partition */
     struct replica replica;
     bool open;
@@ -49,8 +49,8 @@ struct replica_node_of {
     size_t claim_count;
     int64_t trim;       /* a requested log start that is not yet confirmed; 0: none */
     uint64_t trim_mark; /* from replica_start_set() */
-    uint64_t durable;   /* what its log had on disk when it went down */
-    int64_t read_to;    /* the offset up to which its log was verified */
+    uint64_t durable;   /* what the node's log had on disk when the node went down */
+    int64_t read_to;    /* the offset up to which the node's log was verified */
     struct plog_read read;
     bool reading;
     struct core_module *parts; /* the broker's parts, plus one for the replica */

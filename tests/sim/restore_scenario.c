@@ -194,7 +194,8 @@ static void lose_every_disk(struct stage *s)
         sim_node_power_off(s->cluster.brokers[i].machine);
         cluster_stage_down(&s->cluster, i);
     }
-    promises_free(s->cluster.promises); /* the new cluster is not bound by them */
+    /* The old cluster's Raft promises do not bind the new cluster. */
+    promises_free(s->cluster.promises);
     s->cluster.promises = promises_new();
     for (int i = 0; i < BROKERS; i++) {
         s->cluster.brokers[i].disks++;

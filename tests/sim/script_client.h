@@ -25,7 +25,7 @@ struct script_client *script_client_begin(struct cluster_stage *s);
 /* Also tears down the cluster. */
 void script_client_end(struct script_client *c);
 
-/* A further client, on a new machine with this address. `user` NULL: it does not log in. */
+/* Creates another client on a new machine with this address. If `user` is NULL, the client does not log in. */
 struct script_client *script_client_new(struct cluster_stage *s, const char *host,
                                         const char *user);
 void script_client_free(struct script_client *c);
@@ -92,10 +92,10 @@ struct metadata_response_partition script_describe(struct script_client *c, int 
                                                    const char *topic, int32_t partition);
 
 /* The remaining functions inspect the brokers' memory. */
-/* NULL: the broker is down or has no such replica. */
+/* Returns NULL if the broker is down or has no such replica. */
 const struct partition *script_replica(const struct script_client *c, int broker, const char *topic,
                                        int32_t partition);
-/* The broker whose replica serves in the newest epoch; -1: none serves. */
+/* Returns the broker whose replica serves in the newest epoch, or -1 if no replica serves. */
 int script_serving(const struct script_client *c, const char *topic, int32_t partition);
 /* Returns the topic's id from any running broker, or all zeros if none knows it. */
 struct uuid script_topic_id(const struct script_client *c, const char *topic);

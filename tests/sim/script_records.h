@@ -7,7 +7,7 @@
 #include "protocol/batch_builder.h"
 #include "tests/sim/script_client.h"
 
-/* One batch with acks=all and without a producer id, to the current leader. The timestamps are set here. */
+/* Produces one batch with acks=all and without a producer id to the current leader. The timestamps are set here. */
 struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
                                      const struct batch_builder_record *records, int32_t count);
 
@@ -15,11 +15,11 @@ struct script_producer {
     struct bytes transactional_id; /* null: only idempotent */
     int64_t id;
     int16_t epoch;
-    const char *topic; /* of the next batch, like the following fields */
+    const char *topic; /* this field and the following ones describe the next batch */
     int32_t partition;
-    int32_t sequence; /* of the batch's first record */
+    int32_t sequence; /* sequence number of the batch's first record */
 };
-/* The same with a producer id. A transactional batch adds its partition to the transaction. */
+/* Like script_try_produce(), with a producer id. A transactional batch adds its partition to the transaction. */
 struct script_ack script_try_produce_as(struct script_client *c, const struct script_producer *as,
                                         const struct batch_builder_record *records, int32_t count);
 
@@ -38,9 +38,10 @@ struct script_reader {
     int64_t next;                  /* the offset to read from; advanced by each fetch */
     int64_t start, high_watermark; /* from the last successful fetch */
 };
-/* One Fetch, with read_uncommitted. Below the start of the log, it moves `next` there instead. */
+/* Sends one Fetch with read_uncommitted. If `next` is below the log start, moves `next` to the log start instead. */
 enum kafka_error script_try_fetch(struct script_client *c, int broker, struct script_reader *r);
-/* The same with read_committed, and without transaction markers. A success sets *stable to the last stable offset. */
+/* Like script_try_fetch(), with read_committed and without transaction markers. A success sets *stable to the last
+ * stable offset. */
 enum kafka_error script_try_fetch_committed(struct script_client *c, int broker,
                                             struct script_reader *r, int64_t *stable);
 /* Reads from the leader up to the high watermark, with retries. The seed fails if that is not possible. */

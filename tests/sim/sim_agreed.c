@@ -137,7 +137,7 @@ static void read_done(struct plog_read *r)
     *(bool *)r->context = true;
 }
 
-/* False: the machine died. */
+/* Returns false if the machine died. */
 static bool read_entries(struct agreed_pair *p, const struct agreed_log *a, uint64_t after,
                          struct buf *out)
 {
@@ -332,7 +332,8 @@ static void observe(struct agreed_log *a)
     }
 }
 
-/* Saves the model before a truncation, which the host's own checks do not track. False if the previous one is not durable yet. */
+/* Saves the model before a truncation, which the host's own checks do not track. Returns false if the previous one
+ * is not durable yet. */
 static bool keep_before(struct agreed_log *a)
 {
     struct model *m = &a->host->logs[a->log].model;
@@ -509,7 +510,7 @@ static bool begin_anew(struct agreed_pair *p, const struct agreed_log *from, str
     return true;
 }
 
-/* False: the machine died. */
+/* Returns false if the machine died. */
 static bool cut_back(struct agreed_pair *p, struct agreed_log *a, uint64_t index)
 {
     uint64_t ticket;
@@ -554,7 +555,7 @@ static bool same(const struct agreed_model *leader, const struct agreed_model *f
     return match(leader, follower) == last_of(leader) && last_of(follower) == last_of(leader);
 }
 
-/* One step of catching up. False: the machine died. */
+/* One step of catching up. Returns false if the machine died. */
 static bool follow(struct agreed_pair *p)
 {
     struct agreed_log *from = &p->logs[p->leader], *to = &p->logs[1 - p->leader];

@@ -11,11 +11,11 @@
 #include "tests/sim/sim_storage.h"
 
 struct agreed_entry {
-    uint64_t end; /* the Raft index at its end */
+    uint64_t end; /* the Raft index at the entry's end */
     int64_t next_offset;
     int32_t term;
     bool configuration;
-    size_t at, len; /* its position in the model's bytes */
+    size_t at, len; /* the entry's position in the model's bytes */
 };
 
 struct agreed_model {
@@ -40,7 +40,7 @@ struct agreed_pair {
     struct agreed_log logs[2];
     int leader;
     int32_t term;       /* the highest term of both logs */
-    uint64_t committed; /* the index that has been durable on both */
+    uint64_t committed; /* the highest index that has been durable in both logs */
     int32_t sequence;
 };
 

@@ -25,7 +25,8 @@ static void cut_power(struct cluster_broker *b)
     b->node = NULL;
 }
 
-/* As `weir broker` does, a node with an empty directory first gets the cluster id from its seed. False: the seed is down. */
+/* As `weir broker` does, a node with an empty directory first gets the cluster id from its seed. Returns false if
+ * the seed is down. */
 static bool ask_seed(struct site *s, int broker)
 {
     const bool is_new = !sim_disk_exists(site_disk(s, broker), SITE_DATA "/meta.properties");

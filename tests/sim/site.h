@@ -12,7 +12,7 @@
 enum { SITE_ALL = -1 /* pass this as the broker to mean all brokers */, SITE_TEXT_BYTES = 400 };
 
 struct site_options {
-    int number;                  /* its addresses are 10.1.NUMBER.* */
+    int number;                  /* the cluster's addresses are 10.1.NUMBER.* */
     int count;                   /* the number of nodes */
     bool uses_seeds;             /* the others join the seed; otherwise all have a list of voters */
     const char *const *settings; /* name, value, ..., NULL */
@@ -36,7 +36,7 @@ struct site *site_new(struct scenario_run *run, const struct site_options *optio
 /* Powers the cluster off and frees it. */
 void site_free(struct site *s);
 
-/* These three accept SITE_ALL, and nodes that are in that state already. */
+/* These three functions accept SITE_ALL, and nodes that are already in the requested state. */
 void site_power_on(struct site *s, int broker);
 void site_shut_down(struct site *s, int broker);
 void site_power_off(struct site *s, int broker);

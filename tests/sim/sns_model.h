@@ -14,22 +14,22 @@ enum { SNS_MODEL_MESSAGES = 1024, SNS_MODEL_LETTERS = 30, SNS_MODEL_GROUPS = 3 }
 /* The queues that clients receive from. */
 enum sns_model_queue {
     SNS_MODEL_ALL,           /* this queue and the next two subscribe to the standard topic */
-    SNS_MODEL_EVEN,          /* its filter passes the even numbers */
-    SNS_MODEL_BRIEF,         /* it subscribes and unsubscribes again and again */
+    SNS_MODEL_EVEN,          /* this queue's filter passes the even numbers */
+    SNS_MODEL_BRIEF,         /* this queue subscribes and unsubscribes repeatedly */
     SNS_MODEL_ORDERED,       /* subscribes to the FIFO topic */
     SNS_MODEL_MOVED,         /* the destination of a move task */
     SNS_MODEL_MOVED_ORDERED, /* the destination of a move task between FIFO queues */
     SNS_MODEL_QUEUES
 };
 
-/* Initially zero. */
+/* The state of the model. Zero it before use. */
 struct sns_model {
     int published; /* how many messages were sent to the standard topic */
     int ordered;   /* messages that the FIFO topic has acknowledged */
     bool has_subscribe_begun;
     struct sns_model_copy {
         bool is_owed, is_forbidden, has_arrived;
-        int64_t offset; /* in a FIFO queue */
+        int64_t offset; /* the message's offset, for a FIFO queue */
     } copies[SNS_MODEL_QUEUES][SNS_MODEL_MESSAGES];
 };
 

@@ -43,7 +43,7 @@ struct sqs_model_message {
     int receipt_count;
 };
 
-/* The owner zeroes it and sets the fields before `messages`. */
+/* The owner zeroes this struct and sets the fields before `messages`. */
 struct sqs_model {
     const char *name;
     bool is_fifo;

@@ -42,7 +42,7 @@ struct streams_app *streams_app_new(const struct streams_app_options *o);
 void streams_app_free(struct streams_app *app);
 /* From now on no member leaves, crashes or commits. */
 void streams_app_calm(struct streams_app *app);
-/* NULL if all members are in one epoch, and each task has one owner and its standby. Otherwise what is missing. */
+/* Returns NULL if all members are in one epoch, and each task has one owner and its standby. Otherwise what is missing. */
 const char *streams_app_pending(const struct streams_app *app);
 /* Changes whenever a member's id, epoch or tasks change. */
 uint64_t streams_app_changes(const struct streams_app *app);

@@ -85,7 +85,8 @@ SCENARIO(one_full_disk_of_two_does_not_stop_writes, SIM_FEW_SEEDS)
                         .free_bytes = run->seed % 3 == 0 ? SCARCE_BYTES : FREE_BYTES,
                         .goal = CLUSTER_VALUES_EACH - SOME_VALUES};
 
-    cluster_stage_power_cut(&s, full); /* it needs a new journal file and a new reserve */
+    /* The broker now needs a new journal file and a new reserve. */
+    cluster_stage_power_cut(&s, full);
     sim_disk_fault_add(q.disk, &(struct sim_disk_fault){.op = SIM_DISK_ALLOCATE,
                                                         .path_part = "/reserve-",
                                                         .nth = 1,

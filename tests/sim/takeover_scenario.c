@@ -196,7 +196,7 @@ SCENARIO(a_replica_that_was_left_out_never_leads, SIM_FEW_SEEDS)
     takeover_check_leaderless(&s);
     takeover_power_on(&s, holder);
     (void)takeover_wait_whole(&s, followers);
-    takeover_power_off(&s, holder); /* now the other one has everything */
+    takeover_power_off(&s, holder); /* now the other replica has everything */
     takeover_wait_leader(&s, stale);
     takeover_power_on(&s, holder);
     cluster_stage_read_again(&s);

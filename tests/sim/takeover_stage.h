@@ -8,10 +8,10 @@
 
 enum { TAKEOVER_PATIENCE_US = 120 * 1000 * 1000 };
 
-/* NULL: the broker is down or has no replica of the partition. */
+/* Returns NULL if the broker is down or has no replica of the partition. */
 const struct raft_group *takeover_group(const struct cluster_stage *s, int broker,
                                         int32_t partition);
-/* The broker that serves the partition in the highest term; -1: none does. */
+/* Returns the broker that serves the partition in the highest term, or -1 if there is no such broker. */
 int takeover_leader(const struct cluster_stage *s, int32_t partition);
 /* Waits until all replicas of all partitions are voters and know it. Returns the leader of partition 0, and in `followers` the
  * other brokers that have it. */

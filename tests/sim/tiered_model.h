@@ -42,7 +42,7 @@ struct bucket_faults tiered_faults(void);
 /* These make one attempt each. tiered_write() returns true if the batch was acknowledged. */
 bool tiered_write(struct tiered_model *m, int32_t partition, int32_t records);
 enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t offset);
-/* For any topic. `settings` is name, value, ..., NULL. */
+/* Changes the settings of any topic. `settings` is name, value, ..., NULL. */
 enum kafka_error tiered_alter(struct tiered_model *m, const char *name,
                               const char *const *settings);
 enum kafka_error tiered_delete(struct tiered_model *m);
@@ -53,14 +53,15 @@ void tiered_act(struct tiered_model *m);
 void tiered_check_bucket(const struct tiered_model *m);
 /* Reads the whole partition from its leader. */
 void tiered_check_records(struct tiered_model *m, int32_t partition);
-/* NULL if all records are uploaded, no work is left, and the bucket has nothing that is not needed. Otherwise what is missing. */
+/* Returns NULL if all records are uploaded, no work is left, and the bucket has nothing that is not needed.
+ * Otherwise what is missing. */
 const char *tiered_pending(const struct tiered_model *m);
 /* Does any object contain the acknowledged record with this offset? */
 bool tiered_bucket_has(const struct tiered_model *m, int32_t partition, int64_t offset);
 
 /* The serving replica, or NULL. */
 const struct partition *tiered_leader(const struct tiered_model *m, int32_t partition);
-/* Zeroed if no replica serves. */
+/* Returns the leader's tiering status, or a zeroed struct if no replica serves. */
 struct tiering_status tiered_status(const struct tiered_model *m, int32_t partition);
 /* The topic's folder according to any running broker, or NULL. */
 const struct remote_folder_record *tiered_folder(const struct tiered_model *m);

@@ -704,7 +704,7 @@ SCENARIO(tiering_trim_gives_up_the_lost_objects_of_a_partition, SIM_FEW_SEEDS)
 
     alter(s, SETTINGS("local.retention.ms", "-1", "weir.remote.lag.max.ms", "0"));
     run_for(s, 5 * SECOND_US);
-    write_batches(s, 2); /* these stay on the disks, and are uploaded again */
+    write_batches(s, 2); /* these batches stay on the disks, and are uploaded again */
     converge(s);
     while (bytes_starts_with(bucket_key_at(b, bucket_object_count(b) - 1), BYTES("topics/"))) {
         bucket_lose(b, bucket_key_at(b, bucket_object_count(b) - 1));

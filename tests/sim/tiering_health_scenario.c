@@ -91,7 +91,7 @@ SCENARIO(tiering_deletion_is_not_finished_in_a_wrong_store, SIM_FEW_SEEDS)
 
     archive(s, 4);
     power_off(s, 0);
-    if (has_heartbeat) { /* it is not written, because the other brokers keep it turned off */
+    if (has_heartbeat) { /* no heartbeat is written, because the other brokers have it turned off */
         cluster_stage_configure(&s->cluster, 0, "weir.remote.heartbeat.interval.ms", "8000");
     }
     run_for(s, 10 * SECOND_US); /* another broker takes over __remote_log_state */

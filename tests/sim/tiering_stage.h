@@ -14,7 +14,7 @@ enum {
     PATIENCE_STEPS = 600,
     SCRATCH_BYTES = 256 << 20,
     BATCH_RECORDS = 10,
-    BATCH_BYTES = 1400, /* about */
+    BATCH_BYTES = 1400, /* approximate size */
 };
 
 struct stage {
@@ -108,7 +108,7 @@ static inline struct tiering_status status(const struct stage *s)
     return tiered_status(&s->model, 0);
 }
 
-/* -1: no replica serves. */
+/* Returns the leader's local log start, or -1 if no replica serves. */
 static inline int64_t local_start(const struct stage *s)
 {
     const struct partition *p = tiered_leader(&s->model, 0);

@@ -35,7 +35,7 @@ struct trio {
     struct trio_node {
         struct sim_node *machine;
         struct config *config;
-        struct node *node; /* NULL: down */
+        struct node *node; /* NULL while the node is down */
     } at[TRIO_NODES];
 };
 

@@ -7,7 +7,7 @@
 #include "tests/sim/sim_storage.h"
 
 enum { KIB = 1 << 10, MIB = 1 << 20, PIECE_BYTES = 256 * KIB, TURNS_MAX = 10000 };
-enum { FIRST = 1, SECOND = 2 }; /* logs */
+enum { FIRST = 1, SECOND = 2 }; /* indexes of the two logs */
 
 struct backlog {
     struct sim *sim;

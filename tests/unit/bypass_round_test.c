@@ -26,7 +26,7 @@ static struct storage_host *started(struct sim **sim, uint64_t seed, int64_t seg
     return h;
 }
 
-/* As after a trial, with no further one due. */
+/* Sets the preferred way of writing as a trial would, and prevents further trials. */
 static void prefer(struct storage_host *h, bool bypass)
 {
     struct bypass_trial *t = &h->stores[0]->group->trial;
@@ -190,7 +190,7 @@ TEST(a_round_waits_briefly_for_the_producers_that_were_just_answered)
     CHECK(l->flush_busy && l->bypass.goal.at == l->end.at);
     storage_settle(h);
 
-    l = half_acknowledged(h); /* this time they send no more */
+    l = half_acknowledged(h); /* this time the producers send nothing more */
     CHECK(store_deadline_us(h->stores[0]) <= env_now_us(h->env) + 2000);
     turn_until_durable(h, FIRST, plog_end(l));
     work_end(h, sim);

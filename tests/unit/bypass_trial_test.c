@@ -14,7 +14,7 @@ struct trial_node {
 
 struct trial_load {
     uint64_t journal_rate, bypass_rate; /* MB/s */
-    uint64_t waited_us;                 /* for each group */
+    uint64_t waited_us;                 /* time spent waiting for each group */
     bool is_switching;
 };
 

@@ -168,7 +168,7 @@ TEST(tombstones_go_after_their_time_and_nothing_comes_back)
     append(&k, 200);
     compact(&k, &eager);
     (void)keyed_log_check(&k);
-    CHECK(k.tombstones > 20); /* of some 200 keys */
+    CHECK(k.tombstones > 20); /* there are about 200 keys */
     sim_run_for(sim, 2LL * HOUR_MS * 1000);
     storage_settle(h);
     append(&k, 150); /* gives compaction something to do */
@@ -263,7 +263,7 @@ TEST(a_log_is_left_alone_until_enough_is_dirty_or_old)
     how.max_lag_ms = HOUR_MS;
     sim_run_for(sim, 2LL * HOUR_MS * 1000);
     compact(&k, &how);
-    CHECK_EQ(l->clean_to, k.count); /* its last segment, too */
+    CHECK_EQ(l->clean_to, k.count); /* the last segment was compacted too */
     (void)keyed_log_check(&k);
     keyed_log_deinit(&k);
     work_end(h, sim);

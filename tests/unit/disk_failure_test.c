@@ -604,7 +604,8 @@ TEST(a_cut_over_a_segments_boundary_after_a_restart_ends)
     CHECK_OK(storage_stop(h));
     CHECK_OK(storage_start(h, 1));
     for (int tries = 0; tries < 3 && e == ERR_AGAIN; tries++) {
-        for (int64_t at = 2; at < 40; at = next) { /* as plog.h says */
+        /* Read the range before retrying, as plog.h requires. */
+        for (int64_t at = 2; at < 40; at = next) {
             CHECK_OK(storage_read(h, 1, at, 1 << 20, &next));
         }
         e = storage_truncate(h, 1, 2);

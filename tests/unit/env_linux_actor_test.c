@@ -184,7 +184,7 @@ static bool open_the_gate_after_some_steps(struct actor *a)
     }
     if (++a->steps_while_blocked == 10) {
         CHECK_EQ(a->done, a->submitted - 1);
-        submit(a, count); /* must wait for the blocked one */
+        submit(a, count); /* this job must wait for the blocked job */
     } else if (a->steps_while_blocked == 20) {
         CHECK_EQ(a->done, a->submitted - 2);
         CHECK_EQ(write(a->gate[1], "", 1), 1);

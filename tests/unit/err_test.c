@@ -28,7 +28,7 @@ static void look_for_a_cause(struct timer *t)
     (void)t;
     CHECK(strcmp(err_cause(ERR_IO), err_text(ERR_IO)) == 0);
     CHECK(err_crumb()[0] == 0 && err_reason()[0] == 0);
-    CHECK(says(err_crumb_at(0), "a.log")); /* crash reports still have it */
+    CHECK(says(err_crumb_at(0), "a.log")); /* crash reports still have the earlier cause */
 }
 
 TEST(a_cause_does_not_outlive_its_event)

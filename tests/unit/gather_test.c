@@ -5,7 +5,7 @@
 
 enum { LOG = 1, SMALL_BYTES = 50 };
 
-/* Appends one batch and commits. True: the group has begun. */
+/* Appends one batch and commits. Returns true if the group has begun. */
 static bool turn_with_append(struct storage_host *h, int records, uint64_t now_us)
 {
     struct store *s = h->stores[0];

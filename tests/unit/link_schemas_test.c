@@ -279,7 +279,7 @@ TEST(link_schemas_arrive_first_among_binary_data)
     link_stage_free(&s);
 }
 
-/* The source cannot tell then that it lacks an id. The target has id 1. */
+/* Without a controller, the source cannot confirm that a schema id does not exist. The target has schema id 1. */
 static void start_without_source_controller(struct link_stage *s, struct arena *arena)
 {
     *s = (struct link_stage){.source = {.count = 3, .voter_count = 1, .arena = arena},

@@ -20,7 +20,7 @@ struct place {
     struct node_at {
         struct sim_node *machine;
         struct config *config;
-        struct node *node; /* NULL: down */
+        struct node *node; /* NULL while the node is down */
     } at[NODES];
 };
 

@@ -279,7 +279,7 @@ static void remove_topic(struct metadata *m, struct metadata_change *change)
     }
 }
 
-/* False: the machine has lost power meanwhile. */
+/* Returns false if the machine has lost power meanwhile. */
 static bool come_and_go(const struct place *p, struct coming *now, int changes, int from)
 {
     static const char *const names[] = {"t0", "t1", "t2", "t3", "t4", "t5", "t6", "t7"};

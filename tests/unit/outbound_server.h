@@ -192,7 +192,7 @@ struct bare_core {
     struct core core;
     struct sim_node *machine;
     struct env_thread *thread;
-    uint64_t fails_in; /* above 0: this allocation of the core's loop fails */
+    uint64_t fails_in; /* if above 0, the nth allocation of the core's loop fails */
 };
 
 static inline bool bare_core_step(void *context)

@@ -263,7 +263,7 @@ TEST(outbound_survives_nonsense_silence_and_hang_ups)
     for (int i = 0; i < 5; i++) {
         check_fails(&s, SERVER_ID, ERR_CLOSED, "10.0.0.1:9092");
     }
-    CHECK(sim_now(s.sim) - began > 500 * US_PER_MS); /* it backs off */
+    CHECK(sim_now(s.sim) - began > 500 * US_PER_MS); /* the client backs off */
     server.scripts_greeting = true;
     check_fails(&s, OUTBOUND_ANY_BROKER, ERR_CLOSED, "if the listener uses TLS");
     server.scripts_greeting = false;

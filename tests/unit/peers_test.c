@@ -245,7 +245,7 @@ TEST(heartbeats_are_read_while_a_message_larger_than_the_receive_memory_arrives)
     CHECK_OK(peers_send(c, PEER_BULK, &m));
     stage_leave(c);
     sim_run_for(s.sim, 2 * SECOND_US);
-    CHECK_EQ(seen.count, 0); /* it is still on its way */
+    CHECK_EQ(seen.count, 0); /* the message is still in flight */
     sim_run_for(s.sim, 20 * SECOND_US);
     CHECK_EQ(seen.gone, 0);
     CHECK_EQ(seen.count, 1);

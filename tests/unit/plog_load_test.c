@@ -66,7 +66,7 @@ TEST(a_turn_copies_a_bounded_amount_and_the_next_turn_is_due_at_once)
         done += plog_read_start(&reads[i]) ? 1 : 0;
     }
     CHECK(done >= 1 && done <= 2);
-    plog_read_release(&reads[2]); /* while it waits */
+    plog_read_release(&reads[2]); /* release a read that is waiting */
     int before = done;
     CHECK(store_deadline_us(s) <= s->now_us);
     store_commit(s, s->now_us);
@@ -76,7 +76,7 @@ TEST(a_turn_copies_a_bounded_amount_and_the_next_turn_is_due_at_once)
         CHECK_EQ(reads[i].err, OK);
         plog_read_release(&reads[i]);
     }
-    backlog_end(&b); /* with a read in the queue */
+    backlog_end(&b); /* shut down with a read in the queue */
 }
 
 TEST(only_loads_that_miss_the_page_cache_are_jobs)

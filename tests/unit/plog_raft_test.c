@@ -391,7 +391,8 @@ TEST(a_reader_that_ends_within_an_emptied_batch_gets_the_rest_of_it)
     h->logs[LOG].damaged = true; /* the model does not know the copy */
     CHECK_OK(storage_stop(h));
     CHECK_OK(storage_start(h, 1));
-    h->logs[LOG].log->store->chunks->bytes_max = 0; /* the rest evicts the chunk that is read */
+    /* Allocating the rest of the batch evicts the chunk being read. */
+    h->logs[LOG].log->store->chunks->bytes_max = 0;
     struct buf got = read_all(h, LOG, 15, BYTES_MAX);
     CHECK_BYTES_EQ(buf_view(&got), emptied(want, 10, 5));
     buf_deinit(&got);

@@ -46,7 +46,8 @@ TEST(a_new_leader_writes_its_entries_without_room_and_takes_one_small_chunk)
         size_t dirty_bytes = l->store->chunks->dirty_bytes;
         CHECK_OK(append_entry(l, INTERNAL_TERM_START, 1));
         CHECK_OK(append_entry(l, INTERNAL_CONFIGURATION, 1));
-        CHECK_ERR(plog_append_start(l, 0, 1, 5, &at), ERR_LIMIT); /* it can wait */
+        /* A log start entry is not urgent. */
+        CHECK_ERR(plog_append_start(l, 0, 1, 5, &at), ERR_LIMIT);
         for (int32_t term = 2; append_entry(l, INTERNAL_TERM_START, term) == OK; term++) {
             CHECK(term < ENTRIES_MAX);
         }

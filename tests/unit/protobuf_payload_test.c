@@ -378,7 +378,7 @@ TEST(protobuf_reports_lack_of_memory_and_full_buffers)
     const struct schema *dependency = proto_parse(arena, "message D {}", NULL);
 
     CHECK_OK(use_everything(arena, dependency, &whole));
-    /* What is short: the arena, the heap, or the output buffer. */
+    /* Each round runs short of one resource: the arena, the heap, or the output buffer. */
     for (int shortage = 0; shortage < 3; shortage++) {
         enum err e = ERR_NOMEM;
 

@@ -59,7 +59,7 @@ TEST(push_endpoint_takes_no_more_records_while_it_is_unreachable)
     for (int i = 0; i < CONCURRENCY; i++) {
         CHECK(judge(&p, i, NOT_SENT, 0) == SHARE_POSTPONE);
     }
-    CHECK(p.resume_us == PUSH_PAUSE_FIRST_MS * US_PER_MS); /* they failed together */
+    CHECK(p.resume_us == PUSH_PAUSE_FIRST_MS * US_PER_MS); /* concurrent failures count once */
     for (int i = 0; i < 100; i++) {
         CHECK(judge(&p, 0, NOT_SENT, p.resume_us) == SHARE_POSTPONE);
     }

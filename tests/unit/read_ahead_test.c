@@ -32,7 +32,7 @@ static int64_t start_read_ahead(struct backlog *b)
     return offset;
 }
 
-/* Reads 1 MiB and lets the disk catch up. True: the read did not wait. */
+/* Reads 1 MiB and lets the disk catch up. Returns true if the read did not wait. */
 static bool read_slowly(struct backlog *b, int log, bool entries, int64_t *offset)
 {
     int done = 0;
@@ -210,7 +210,8 @@ TEST(a_read_ahead_without_memory_is_left_out)
     int done = 0;
 
     storage_settle(b.host);
-    for (uint64_t nth = 1; nth <= 3; nth++) { /* the chunk, its memory, the load */
+    /* Fail each allocation: the chunk, its memory, the load. */
+    for (uint64_t nth = 1; nth <= 3; nth++) {
         struct plog_read r = read_of(&b, FIRST, offset, &done);
 
         (void)mem_fail_nth(nth);
@@ -289,7 +290,7 @@ TEST(closing_a_store_waits_for_a_load_however_long_the_disk_stalls)
     backlog_end(&b);
 }
 
-/* Reads the whole first log, from an empty cache. True: it was read ahead, hence directly. */
+/* Reads the whole first log, from an empty cache. Returns true if the log was read ahead, which implies direct I/O. */
 static bool reads_directly(struct backlog *b)
 {
     int64_t end = b->host->logs[FIRST].model.end;

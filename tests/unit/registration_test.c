@@ -49,7 +49,7 @@ TEST(a_broker_that_is_silent_is_fenced_until_it_is_back)
     sim_node_power_off(p->at[FIRST].machine);
     node_free(p->at[FIRST].node);
     sim_run_for(p->sim, 8 * SECOND_US);
-    CHECK(!broker_at(p, FIRST)->fenced); /* it may just be restarting */
+    CHECK(!broker_at(p, FIRST)->fenced); /* the broker may just be restarting */
     sim_run_for(p->sim, 5 * SECOND_US);
     CHECK(broker_at(p, FIRST)->fenced);
     CHECK(!broker_at(p, CONTROLLER)->fenced);

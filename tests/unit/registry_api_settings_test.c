@@ -28,7 +28,7 @@ TEST(each_level_checks_its_directions_and_versions)
 {
     const char *const histories[][3] = {
         {SCHEMA(A_OR_NOT), SCHEMA(A), SCHEMA(AB)},         /* adds a required field */
-        {SCHEMA(A_OR_NOT), SCHEMA(A), SCHEMA(RECORD(""))}, /* removes one */
+        {SCHEMA(A_OR_NOT), SCHEMA(A), SCHEMA(RECORD(""))}, /* removes a required field */
         /* the last schema cannot read the first */
         {SCHEMA(RECORD("")), SCHEMA(A_OR_NOT), SCHEMA(A)},
         /* the first schema cannot read the last */

@@ -23,7 +23,7 @@ struct fixture {
     struct registry_api_request request; /* the limits and rights of every call */
     struct registry_api_response response;
     enum registry_place place; /* where the last call was answered */
-    const char *body;          /* of the last response, in the notation above */
+    const char *body;          /* body of the last response, in the notation above */
 };
 
 static inline struct fixture *fixture_new(struct arena *arena)

@@ -27,7 +27,7 @@ static void append_marker(struct history *h, int producer)
     h->is_open[producer] = false;
 }
 
-/* Timestamps mostly rise. Now and then one is far ahead. `producer` PRODUCERS: outside of transactions. */
+/* Timestamps mostly rise. Now and then one is far ahead. If `producer` is PRODUCERS, the records are not transactional. */
 static void append_records(struct history *h, int producer)
 {
     static const uint8_t value[40 * KIB];

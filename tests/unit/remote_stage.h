@@ -257,7 +257,7 @@ static inline void remote_fail_over(struct remote_stage *s)
 
 /* ---- clients ---- */
 
-/* With a consumer's default limits. */
+/* Builds a fetch request with a consumer's default limits. */
 static inline struct fetch_request remote_fetch_request(struct remote_stage *s, int64_t offset)
 {
     struct fetch_request in = trio_fetch_request(&s->trio, stage_topic(&s->trio, JOBS)->id, offset);

@@ -16,7 +16,7 @@ static struct int32_array digits(struct arena *arena, const char *text)
     return out;
 }
 
-/* Nodes 0 and 1 share a rack, and a node has as many replicas as its id says. `expected` NULL: too few nodes. */
+/* Nodes 0 and 1 share a rack, and a node has as many replicas as its id says. `expected` is NULL if there are too few nodes. */
 static void check(const char *replicas, const char *isr, int32_t factor, const char *expected)
 {
     struct arena arena;

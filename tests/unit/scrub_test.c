@@ -114,7 +114,7 @@ static void restart(struct storage_host *h, bool crashes)
     }
 }
 
-/* A second call restores the segment. */
+/* Corrupts the segment that holds this batch. A second call restores the segment. */
 static void flip_segment_of(struct storage_host *h, int batch)
 {
     const struct plog *l = h->logs[LOG].log;

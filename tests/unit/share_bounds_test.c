@@ -121,8 +121,8 @@ TEST(share_key_order_applies_at_once_and_repeats_no_record_of_high_priority)
 
 struct worker {
     char name[2];
-    struct stage_call *call; /* under way; NULL: none */
-    int64_t offset;          /* the record that it holds; -1: none */
+    struct stage_call *call; /* the call in progress, or NULL */
+    int64_t offset;          /* the record that the worker holds, or -1 */
     int64_t resume_us;
 };
 

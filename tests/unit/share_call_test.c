@@ -33,7 +33,8 @@ TEST(share_records_are_accepted_released_renewed_and_timed_out)
     CHECK_EQ(stage_describe(&t).start_offset, 2);
     CHECK_EQ(stage_describe(&t).lag, 4);
     CHECK_EQ(stage_fetch(&t, "a", 9, 0)->delivery_count, 2);
-    CHECK_EQ(stage_ack(&t, "a", 2, 2, SHARE_ACK_RELEASE), KAFKA_NONE); /* the limit */
+    /* Reaches the delivery limit. */
+    CHECK_EQ(stage_ack(&t, "a", 2, 2, SHARE_ACK_RELEASE), KAFKA_NONE);
 
     stage_run_ms(&t, 20000);
     CHECK_EQ(stage_ack(&t, "b", 4, 5, SHARE_ACK_RENEW), KAFKA_NONE);
@@ -406,7 +407,7 @@ TEST(share_leaders_wait_for_acknowledgements_before_they_shut_down)
     CHECK_EQ(stage_leader(&t), old);
     CHECK_EQ(stage_fetch(&t, "b", 1, 0)->count, 0);
     CHECK_EQ(stage_ack(&t, "a", 0, 0, SHARE_ACK_ACCEPT), KAFKA_NONE);
-    trio_stop(&t, old); /* it does not wait for ever for the other record */
+    trio_stop(&t, old); /* shutdown does not wait forever for the other record */
     CHECK(sim_run_until(t.sim, has_live_leader, &t, TRIO_PATIENCE_US));
     CHECK_ACQUIRED(stage_fetch(&t, "b", 9, 2000), 1, 2);
     trio_free(&t);

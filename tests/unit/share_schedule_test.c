@@ -566,7 +566,7 @@ TEST(share_scheduled_jobs_are_not_early_after_the_clock_was_set_back)
     finish(q, 10000);
 }
 
-/* As if the search for a key's next record had passed over it. */
+/* Simulates a postponed job that the search for a key's next record has skipped. */
 TEST(share_postponed_jobs_that_no_key_has_are_found_by_the_schedule)
 {
     struct queue *q = queue_start(arena, 1, true, NULL);

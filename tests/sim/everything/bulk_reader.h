@@ -14,7 +14,7 @@ enum { BULK_PARTITIONS = 2, BULK_OFFSETS_MAX = 256 };
 /* What the producer and the readers know about the topic; initially zero. */
 struct bulk_model {
     int64_t serials[BULK_PARTITIONS][BULK_OFFSETS_MAX]; /* the keys of the records; 0: unknown */
-    int64_t ends[BULK_PARTITIONS];                      /* after the last known record */
+    int64_t ends[BULK_PARTITIONS];                      /* offset after the last known record */
 };
 
 /* Fails the seed if another record is known at this offset. */

@@ -8,7 +8,7 @@
 enum { RAISE_PERCENT = 4 };
 
 struct levels {
-    int16_t limit; /* of the holder's current process */
+    int16_t limit; /* level limit of the broker that holds the level back, as of its last startup */
     int16_t next_limit;
     int holder;
     bool is_raised;

@@ -42,18 +42,20 @@ struct history {
 
 struct links {
     enum ending ending;
-    bool is_compacted; /* all keys differ, so it stores marks but must never stop */
+    bool is_compacted; /* all keys differ, so compaction must never stop the mirror */
     bool is_active;    /* the feature level allows links */
-    bool is_created, is_ending, is_ended; /* acknowledged; the ending was sent; acknowledged */
+    /* In order: the creation was acknowledged, the request to end the link was sent, and that request was acknowledged. */
+    bool is_created, is_ending, is_ended;
     struct cluster_stage source;
     struct script_client *writer;
     int64_t serial;
     int64_t committed; /* the group's last acknowledged offset in partition 0; 0: none */
     struct history acked[PARTITIONS], mirrored[PARTITIONS];
-    int64_t next[PARTITIONS]; /* of the mirror's reader */
+    int64_t next[PARTITIONS]; /* next offsets of the mirror's reader */
     bool has_copy_ends;
     int64_t first_epoch;
-    int64_t copy_ends[PARTITIONS]; /* of the first failover, for GOES_BACK */
+    /* Where copying ended at the first failover; used for GOES_BACK. */
+    int64_t copy_ends[PARTITIONS];
 };
 
 static void draw(struct world *w, void *state)
@@ -200,7 +202,7 @@ static void try_going_back(struct world *w, struct links *l)
     if (action == NULL) {
         return;
     }
-    /* Like `weir link reverse`, it empties a compacted topic, because the broker refuses to truncate inside a compacted range. */
+    /* Like `weir link reverse`, empty a compacted topic, because the broker refuses to truncate inside a compacted range. */
     int64_t zeros[PARTITIONS] = {0};
     const bool empties = l->is_compacted && strcmp(action, "truncate") == 0;
     struct alter_mirrors_request_topic named = {

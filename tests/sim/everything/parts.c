@@ -15,7 +15,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
 
 /* clang-format off */
 const struct part_row part_rows[] = {
-    /* These rule out others. Due times and expiry follow the wall clock. */
+    /* These options exclude some later rows. Due times and expiry follow the wall clock. */
     {.name = "level_0",        .percent = 4},
     {.name = "clock_jumps",    .percent = 6,   NEMESIS(WALL_JUMP)},
 

@@ -12,11 +12,11 @@
 
 enum { COPY_PERCENT = 10, FAILURES_MAX = 200, RETRY_US = 100 * MS_US };
 
-/* The first partition of each is checked. */
+/* The first partition of each topic is checked. */
 static const char *const topics[] = {TIERED_TOPIC, LEDGER_TOPIC, "mirrored"};
 
 struct restore {
-    struct bucket *copy; /* NULL before it is taken, and after the restore */
+    struct bucket *copy; /* NULL before the bucket is copied, and after the restore */
     int64_t local_starts[COUNT_OF(topics)];
 };
 
@@ -67,7 +67,7 @@ static void take(void *context, const struct script_record *record)
     ((struct log_view *)context)->values[record->offset] = record->value;
 }
 
-/* It is empty if there is no such topic. */
+/* Reads the topic's first partition. The result is empty if the topic does not exist. */
 static const struct log_view *read_log(struct world *w, struct script_client *c, const char *topic)
 {
     struct log_view *view = ARENA_NEW(&w->scratch, struct log_view);

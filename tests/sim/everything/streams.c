@@ -7,7 +7,7 @@
 #include "tests/sim/streams_app.h"
 
 struct streams {
-    struct streams_app *app; /* NULL until it starts */
+    struct streams_app *app; /* NULL until the application starts */
     int64_t session_ms;
 };
 

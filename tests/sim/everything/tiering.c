@@ -73,8 +73,8 @@ static void spread(struct world *w, struct tiering_part *t)
                                            "1", NULL};
 
     if (t->is_active && t->spreads && world_chance(w, SPREAD_PERCENT)) {
-        (void)tiered_alter(&t->model, topics[world_below(w, COUNT_OF(topics))],
-                           settings); /* it may not exist */
+        /* The topic may not exist. */
+        (void)tiered_alter(&t->model, topics[world_below(w, COUNT_OF(topics))], settings);
     }
 }
 

@@ -32,15 +32,16 @@ struct part {
     size_t state_bytes; /* size of the zeroed state passed to each function */
     /* Chooses the part's options and the brokers' settings. */
     void (*draw)(struct world *w, void *state);
-    /* Before each startup of a broker, the first one included. It may change that broker's settings and files. */
+    /* Called before each startup of a broker, the first one included. It may change that broker's settings and files. */
     void (*starting)(struct world *w, void *state, int broker);
     /* Creates the part's topics, groups and users. */
     void (*set_up)(struct world *w, void *state);
     /* Starts the part's clients. */
     void (*start)(struct world *w, void *state);
-    /* A few times a second: sends requests or injects a fault, and checks what its clients have seen. Any node may be down. */
+    /* Called a few times a second. Sends requests or injects a fault, and checks what its clients have seen. Any
+     * node may be down. */
     void (*act)(struct world *w, void *state);
-    /* After every event from start() on, for invariants. It must be cheap. */
+    /* Called after every event from start() on, for invariants. It must be cheap. */
     void (*watch)(struct world *w, void *state);
     /* Calls world_problem() for everything that `weir cluster health` must report. Runs ten times a second. */
     void (*problems)(struct world *w, void *state);
@@ -89,7 +90,8 @@ struct world {
     struct script_client *admin; /* valid from set_up() on */
     struct nemesis *nemesis;     /* from the first act() on; it restarts the brokers */
     struct arena scratch; /* for requests, responses and strings; reset between calls of parts */
-    bool has_damage; /* a disk has lost data that may not be restored yet, so no other disk may */
+    /* A disk has lost data that may not be restored yet, so no other disk may lose any. */
+    bool has_damage;
     int unanswered_acl_changes; /* ACL changes without a response, which may still take effect */
 
     /* Private to the scenario. */
@@ -145,7 +147,7 @@ int world_any_broker(struct world *w);
 const char *world_number(struct world *w, int64_t number);
 /* Formats a string in the scratch arena. */
 const char *world_text(struct world *w, const char *format, ...) PRINTF_LIKE(2, 3);
-/* The name if clients log in, else NULL. */
+/* Returns `name` if clients log in, and otherwise NULL. */
 const char *world_user(const struct world *w, const char *name);
 /* A further client that uses the scratch arena. The caller frees it. */
 struct script_client *world_client(struct world *w, const char *host, const char *user);

@@ -266,7 +266,7 @@ void apps_work(struct estate *e, int ms)
     }
 }
 
-/* NULL if everything has acknowledged a write. */
+/* Returns NULL if everything has acknowledged a write. */
 static const char *unwritten(const struct estate *e)
 {
     for (enum topic t = 0; t < TOPIC_COUNT; t++) {

@@ -12,7 +12,7 @@
 
 #define GROUP BYTES("readers")
 
-/* -1 if there is none. */
+/* Returns the group's coordinator, or -1 if there is none. */
 static int find_coordinator(const struct site *s)
 {
     struct bytes group = GROUP;

@@ -11,7 +11,7 @@
 #define QUEUE "arn:aws:sqs:r:1:"
 
 enum {
-    MESSAGES = 3 /* before the outage, and after it */,
+    MESSAGES = 3 /* messages published before the outage, and again after it */,
     OUTAGE_MS = 6 * 60 * 1000,
     HTTP_OK = 200
 };

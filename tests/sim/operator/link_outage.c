@@ -25,7 +25,7 @@ bool run_link_outage(struct estate *e)
     sim_net_heal_all(e->sim);
     site_power_on(e->standby, SITE_ALL);
     if (absence == PAUSED) {
-        /* Only once, because a second run fails for the mirrors that have stopped since. */
+        /* Resume only once, because a second run fails for the mirrors that have stopped since. */
         (void)shell_try(e, e->standby, "link resume dr");
     }
     return true;

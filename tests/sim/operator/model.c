@@ -201,7 +201,7 @@ void model_check_drill(struct estate *e, const struct site *drill, uint32_t plac
     }
 }
 
-/* NULL if a consumer of that cluster ends up without a value for the key. */
+/* Returns NULL if a consumer of that cluster ends up without a value for the key. */
 static const struct model_record *value_of(const struct estate *e, const struct site *s,
                                            const struct model_record *like)
 {
