@@ -17,7 +17,7 @@ enum {
     BORROWER_DESCRIPTOR_SHARE = 16,
     /* A service gets extra memory equal to 1/4 of the memory for Kafka requests. */
     MEMORY_SHARE = 4,
-    MEMORY_BYTES_MAX = 32 << 20, /* per core */
+    MEMORY_BYTES_MAX = 32 << 20,                     /* per core */
     PROCESS_BYTES_PER_TLS_CONNECTION = 256 << 10,    /* a connection uses about a tenth of that */
     PROCESS_BYTES_PER_WAITING_CONNECTION = 16 << 10, /* a long poll uses about a quarter of that */
 };

@@ -176,10 +176,11 @@ static void move_forward(struct cli *c, const struct group_rewind *r, struct gro
     plan->count = 0;
     for (int32_t i = 0; i < count; i++) {
         struct group_move m = plan->moves[i];
+        const struct rewind_point *point = point_of(r, m.topic, m.partition);
         int64_t end = -1;
 
-        while (m.error == KAFKA_NONE &&
-               !ask_surviving_end(c, point_of(r, m.topic, m.partition), &end)) {
+        ASSERT(point != NULL);
+        while (m.error == KAFKA_NONE && !ask_surviving_end(c, point, &end)) {
             if (env_now_us(c->env) >= until_us || !client_wait(c->client, RETRY_MS)) {
                 break;
             }

@@ -218,7 +218,11 @@ int command_group_delete(struct cli *c)
         failed -= v.groups[i].error == KAFKA_UNSUPPORTED_VERSION;
     }
     if (v.count == 0) {
-        return failed > 0 ? exit : cli_fail(c, CLI_OK, "no group matches, so nothing was deleted");
+        if (failed > 0) {
+            return exit;
+        }
+        cli_note(c, "no group matches, so nothing was deleted");
+        return CLI_OK;
     }
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         print_plan(c, &v, stdout);
