@@ -75,9 +75,9 @@ def with_console(node):
 
 def all_routes_and_cores_share_one_limit(node):
     source = "127.0.0.2"
-    routes = (lambda: kafka(source, node.secured, "ann", "wrong"), lambda: kafka(source, node.secured, "ann", "wrong", "scram"),
-              lambda: web_once(source, node, "ann", "wrong"))
-    count, took = checked(lambda i: routes[i % 3](), 42)
+    routes = (lambda guess: kafka(source, node.secured, "ann", guess), lambda guess: kafka(source, node.secured, "ann", guess, "scram"),
+              lambda guess: web_once(source, node, "ann", guess))
+    count, took = checked(lambda i: routes[i % 3](f"wrong-{i}"), 42)
     assert BURST <= count <= BURST + CORES + PER_SECOND * took, (count, took)
     assert kafka(source, node.secured, "bob", "secret") and kafka("127.0.0.3", node.secured, "ann", "secret")
 
