@@ -82,7 +82,12 @@ int command_partition_replicas(struct cli *c)
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
 
     for (int32_t i = 0; i < all.count; i++) {
-        CLI_TRY(add_node(c, t, &all, &all.at[i]));
+        int exit = add_node(c, t, &all, &all.at[i]);
+
+        if (exit != CLI_OK) {
+            (void)cli_table_drop(t);
+            return exit;
+        }
     }
     return cli_table_end(t);
 }
