@@ -252,7 +252,7 @@ static void serve_once(struct fetch_stage *s, struct bytes batch, int64_t end)
     struct mirror_status status;
 
     p->instead = batch;
-    p->log.batches[HALF].header = (struct batch_header){.base_offset = end - 1};
+    SCENARIO_CHECK(batch_next(&batch, &p->log.batches[HALF]) == OK, "no batch");
     p->available = HALF + 1;
     for (int i = 0; !fetch_stage_status(s, 0, &status) || status.end != end; i++) {
         SCENARIO_CHECK(i < STEPS_MAX, "the batch is not copied: %s", status.error);
