@@ -49,18 +49,18 @@ static void *grown(struct arena *a, const void *old, int32_t len, int32_t room, 
     return at;
 }
 
-/* Makes this the topic whose records are being buffered (struct open_topic). Returns false if there is no such topic. */
-static bool open_topic(struct metadata_applier *a, struct uuid id)
+/* Makes this the topic whose records are being buffered (struct open_topic). ERR_CORRUPT if there is no such topic; ERR_NOMEM. */
+static enum err open_topic(struct metadata_applier *a, struct uuid id)
 {
     struct open_topic *now = &a->now;
 
     if (now->open && uuid_equal(now->topic.id, id)) {
-        return true;
+        return OK;
     }
     topic_records_flush(a);
     const struct image_topic *topic = image_edit_topic(a->edit, id);
     if (topic == NULL) {
-        return false;
+        return fail(ERR_CORRUPT, "metadata: a partition belongs to an unknown topic");
     }
     int32_t partitions = topic->partition_count, configs = topic->config_count;
     *now = (struct open_topic){.open = true, .topic = *topic};
@@ -71,7 +71,11 @@ static bool open_topic(struct metadata_applier *a, struct uuid id)
                             sizeof(*now->partitions));
     now->configs =
         grown(a->arena, topic->configs, configs, now->config_room, sizeof(*now->configs));
-    return true;
+    if (a->arena->exhausted) {
+        *now = (struct open_topic){0};
+        return fail(ERR_NOMEM, "no memory for metadata");
+    }
+    return OK;
 }
 
 enum err topic_record_apply(struct metadata_applier *a, const void *record)
@@ -101,7 +105,8 @@ enum err partition_record_apply(struct metadata_applier *a, const void *record)
     struct open_topic *now = &a->now;
     struct image_partition p;
 
-    if (!open_topic(a, r->topic_id) || r->partition_id != now->topic.partition_count) {
+    TRY(open_topic(a, r->topic_id));
+    if (r->partition_id != now->topic.partition_count) {
         return fail(ERR_CORRUPT, "metadata: partition %d is out of sequence", r->partition_id);
     }
     TRY(partition_from_record(r, a->arena, &p));
@@ -117,13 +122,10 @@ enum err partition_change_apply(struct metadata_applier *a, const void *record)
     const struct partition_change_record *r = record;
     struct open_topic *now = &a->now;
 
-    if (!open_topic(a, r->topic_id) || r->partition_id < 0 ||
-        r->partition_id >= now->topic.partition_count) {
+    TRY(open_topic(a, r->topic_id));
+    if (r->partition_id < 0 || r->partition_id >= now->topic.partition_count) {
         return fail(ERR_CORRUPT, "metadata: partition %d is changed but does not exist",
                     r->partition_id);
-    }
-    if (a->arena->exhausted) {
-        return fail(ERR_NOMEM, "no memory for metadata");
     }
     TRY(partition_take_change(r, a->arena, &now->partitions[r->partition_id]));
     return take_replicas(a, &now->partitions[r->partition_id]);
@@ -184,10 +186,11 @@ static enum err apply_topic_config(struct metadata_applier *a, const struct conf
 
     if (!now->open || !bytes_equal(now->topic.name, r->resource_name)) {
         const struct image_topic *topic = topic_named(a, r->resource_name);
-        if (topic == NULL || !open_topic(a, topic->id)) {
+        if (topic == NULL) {
             return fail(ERR_CORRUPT, "metadata: config of unknown topic %.*s",
                         BYTES_ARG(r->resource_name));
         }
+        TRY(open_topic(a, topic->id));
     }
     struct config_list list = {now->configs, now->topic.config_count, now->config_room};
     enum err e = config_list_put(a, &list, r);
