@@ -59,7 +59,8 @@ bool bytes_starts_with(struct bytes b, struct bytes prefix)
 
 bool bytes_ends_with(struct bytes b, struct bytes suffix)
 {
-    return b.len >= suffix.len && bytes_equal(bytes_slice(b, b.len - suffix.len, b.len), suffix);
+    return b.len >= suffix.len &&
+           (suffix.len == 0 || memcmp(b.at + b.len - suffix.len, suffix.at, suffix.len) == 0);
 }
 
 struct bytes bytes_slice(struct bytes b, size_t from, size_t len)

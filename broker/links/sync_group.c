@@ -133,7 +133,7 @@ static int64_t offset_to_store(struct group_sync *g, const struct link_topic *to
     if (from.offset < 0 || from.partition < 0 || context->is_dry_run) {
         return MAX(from.partition < 0 ? -1 : from.offset, -1);
     }
-    bool exists = from.partition < topic->local->partition_count;
+    bool exists = topic->local != NULL && from.partition < topic->local->partition_count;
     if (exists && topic->local_ends[from.partition] >= 0) {
         return MIN(from.offset, topic->local_ends[from.partition]);
     }

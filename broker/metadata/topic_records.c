@@ -147,6 +147,7 @@ static int32_t config_at(const struct config_list *list, struct bytes key)
 {
     int32_t at = 0;
 
+    ASSERT(list->count == 0 || list->at != NULL);
     while (at < list->count && bytes_compare(list->at[at].key, key) < 0) {
         at++;
     }
@@ -172,6 +173,7 @@ static enum err config_list_put(struct metadata_applier *a, struct config_list *
         !ARRAY_RESERVE(a->arena, list->at, list->room, list->count + !there, INT32_MAX)) {
         return fail(ERR_NOMEM, "no memory for metadata");
     }
+    ASSERT(list->at != NULL);
     if (!there) {
         memmove(&list->at[at + 1], &list->at[at], (size_t)behind * sizeof(*list->at));
         list->count++;

@@ -173,7 +173,7 @@ uint64_t tiering_backoff_us(struct core *c, uint32_t failures)
     uint64_t us =
         backoff(BACKOFF_US_MIN, MIN((uint64_t)BACKOFF_US_MAX, tiering_timeout_us(c)), failures);
 
-    return us / 2 + env_random(c->env) % (us / 2);
+    return us / 2 + env_random(c->env) % MAX(us / 2, (uint64_t)1);
 }
 
 uint64_t tiering_next_sweep_us(const struct core *c, uint64_t incident_us, uint64_t swept_us)

@@ -18,9 +18,13 @@ TEST(an_array_in_an_arena_grows_to_its_limit)
     }
     CHECK(ARRAY_ADD(&a, &numbers) == NULL && !a.exhausted);
     for (int key = 0; key <= 50; key++) {
-        CHECK_EQ(LOWER_BOUND(i, numbers.len, numbers.at[i] < key), 2 * key);
+        int32_t at = LOWER_BOUND(i, numbers.len, numbers.at[i] < key);
+
+        CHECK_EQ(at, 2 * key);
     }
-    CHECK_EQ(LOWER_BOUND(i, unlimited.len, unlimited.at[i] < 1), 0);
+    int32_t first = LOWER_BOUND(i, unlimited.len, unlimited.at[i] < 1);
+
+    CHECK_EQ(first, 0);
     while (ARRAY_ADD(&a, &unlimited) != NULL) {
         CHECK(unlimited.len <= 1024);
     }
