@@ -6,9 +6,9 @@
  */
 #include "tools/records/record_json.h"
 
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "protocol/message_json.h"
-#include "tools/records/json_file.h"
 
 /* ---- printing ---- */
 
@@ -106,30 +106,72 @@ struct bytes record_json_shown_value(const struct record_json *r)
     return r->value_decoded.json.at != NULL ? r->value_decoded.json : r->value;
 }
 
+static enum err print_record(struct json_out *o, struct arena *arena, const struct record_json *r)
+{
+    json_out_open(o, NULL, '{');
+    json_out_string_member(o, "topic", r->topic);
+    json_out_int_member(o, "partition", r->partition);
+    json_out_int_member(o, "offset", r->offset);
+    json_out_int_member(o, "timestamp", r->timestamp_ms);
+    TRY(print_key_or_value(o, arena, r, true));
+    TRY(print_key_or_value(o, arena, r, false));
+    json_out_open(o, "headers", '[');
+    for (int32_t i = 0; i < r->header_count; i++) {
+        json_out_open(o, NULL, '{');
+        TRY(print_bytes(o, arena, &key_names, r->headers[i].key));
+        TRY(print_bytes(o, arena, &value_names, r->headers[i].value));
+        json_out_close(o, '}');
+    }
+    json_out_close(o, ']');
+    if (r->value.len < r->value_bytes) {
+        json_out_int_member(o, "value_bytes", (int64_t)r->value_bytes);
+    }
+    json_out_close(o, '}');
+    return OK;
+}
+
+enum { LINE_BUFFER_BYTES = 256 };
+
+/* Collects the many short pieces of a record, because one call of stdio for each would be most of the cost. */
+struct line_buffer {
+    FILE *to;
+    size_t len;
+    uint8_t at[LINE_BUFFER_BYTES];
+};
+
+/* Prints the buffer and then `rest`. Not inlined, so that line_write() needs to save no registers. */
+__attribute__((noinline)) static enum err line_flush(struct line_buffer *line, struct bytes rest)
+{
+    (void)fwrite_unlocked(line->at, 1, line->len, line->to);
+    (void)fwrite_unlocked(rest.at, 1, rest.len, line->to);
+    line->len = 0;
+    return OK;
+}
+
+static enum err line_write(void *buffer, struct bytes text)
+{
+    struct line_buffer *line = buffer;
+    const size_t len = line->len;
+
+    if (text.len == 1 && len < sizeof(line->at)) {
+        line->at[line->len++] = text.at[0];
+        return OK;
+    }
+    if (text.len > sizeof(line->at) - len) {
+        return line_flush(line, text);
+    }
+    line->len = len + text.len;
+    memcpy(line->at + len, text.at, text.len);
+    return OK;
+}
+
 enum err record_json_print(FILE *to, struct arena *arena, const struct record_json *r)
 {
-    struct json_out o = json_file(to);
+    struct line_buffer line = {.to = to};
+    enum err e = print_record(&(struct json_out){.write = line_write, .stream = &line}, arena, r);
 
-    json_out_open(&o, NULL, '{');
-    json_out_string_member(&o, "topic", r->topic);
-    json_out_int_member(&o, "partition", r->partition);
-    json_out_int_member(&o, "offset", r->offset);
-    json_out_int_member(&o, "timestamp", r->timestamp_ms);
-    TRY(print_key_or_value(&o, arena, r, true));
-    TRY(print_key_or_value(&o, arena, r, false));
-    json_out_open(&o, "headers", '[');
-    for (int32_t i = 0; i < r->header_count; i++) {
-        json_out_open(&o, NULL, '{');
-        TRY(print_bytes(&o, arena, &key_names, r->headers[i].key));
-        TRY(print_bytes(&o, arena, &value_names, r->headers[i].value));
-        json_out_close(&o, '}');
-    }
-    json_out_close(&o, ']');
-    if (r->value.len < r->value_bytes) {
-        json_out_int_member(&o, "value_bytes", (int64_t)r->value_bytes);
-    }
-    json_out_close(&o, '}');
-    return OK;
+    (void)fwrite_unlocked(line.at, 1, line.len, to);
+    return e;
 }
 
 /* ---- parsing ---- */
