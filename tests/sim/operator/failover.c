@@ -12,7 +12,10 @@ static void append_file(struct estate *e, enum topic topic, const char *path)
 {
     struct buf content;
 
-    shell_step(e, e->primary, estate_text(e, "link append %s %s", topic_names[topic], path));
+    /* The standby may lack a schema, and `weir schema import` cannot run in the simulator. */
+    shell_step(e, e->primary,
+               estate_text(e, "link append %s %s%s", topic_names[topic], path,
+                           e->has_schemas ? " --accept-schema-conflicts" : ""));
     buf_init(&content, FILE_BYTES_MAX);
     ASSERT(sim_disk_peek(sim_node_disk(e->desk), path, &content) == OK);
     struct bytes text = buf_view(&content);
