@@ -6,7 +6,7 @@
  * FORMAT  An entry is the registry's configuration for the scope "weir-missing-schema/SUBJECT/ID". SUBJECT is TOPIC-key or TOPIC-value,
  *         and ID is a number or a GUID. So every release with a registry can store the list.
  * RESTORE The scope SCHEMA_RESERVATION_PREFIX + CLUSTER reserves all free ids outside the ranges for that cluster's snapshot, because
- *         nobody knows which ids the restored records use. `weir remote restore` sets and removes it.
+ *         the ids that the restored records use are unknown. `weir remote restore` sets and removes it.
  * OWNER   Any thread. Results point into the store.
  */
 #pragma once

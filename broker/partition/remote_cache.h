@@ -1,7 +1,7 @@
 /* broker/partition/remote_cache.h: a core's bounded cache of downloaded parts of objects.
  *
  * A lookup never blocks. On a miss it queues a download and returns ERR_AGAIN. The download
- * finishes into the cache even if nobody waits for it any more, so a client whose fetches time out
+ * finishes into the cache even if no reader waits for it any more, so a client whose fetches time out
  * still makes progress. Results are valid until the next call into the cache or the next event loop
  * iteration: readers copy what they send, so a stalled client pins nothing here.
  *
