@@ -81,7 +81,8 @@ TEST(a_larger_assignment_waits_for_memory)
     fake_memory_limit(h, SIZE_MAX);
     fake_wait(h, 2000);
     BEAT(h, .group = "c", .member = "a", .topic = "later");
-    CHECK(h->memory[MEMORY_GROUPS].bytes > 100000);
+    /* The target and the assignment each have a topic id and a number for every partition. */
+    CHECK(h->memory[MEMORY_GROUPS].bytes > 2 * 1000 * (sizeof(struct uuid) + sizeof(int32_t)));
     fake_host_end(h);
 }
 
