@@ -1,14 +1,10 @@
 #!/usr/bin/env python3
-"""Waiting fetches, sessions, connections and client metrics, at ten times what fits in a cgroup (memory_flood.py).
-
-Arguments select floods by name.
-"""
+"""Waiting fetches, sessions, connections and client metrics, at ten times what fits in a cgroup (memory_flood.py)."""
 import collections
 import contextlib
 import resource
 import socket
 import struct
-import sys
 import tempfile
 import time
 
@@ -201,27 +197,20 @@ def second_listener(protocol):
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (FILES, FILES))
 tests = Tests()
-
-
-def test(flood, *settings):
-    if flood.__name__ in sys.argv[1:] or not sys.argv[1:]:
-        flood_tests(tests, flood, *settings)
-
-
-test(waiting_fetches)
-test(waiting_share_fetches)
-test(long_polls, f"weir.sqs.listener=127.0.0.1:{SQS}")
-test(fetch_sessions, "max.incremental.fetch.session.cache.slots=1000000")
-test(client_metrics)
-test(connections)
-test(unfinished_logins, *second_listener("SASL_PLAINTEXT"), f"sasl.enabled.mechanisms={SHA_256}")
+flood_tests(tests, waiting_fetches)
+flood_tests(tests, waiting_share_fetches)
+flood_tests(tests, long_polls, f"weir.sqs.listener=127.0.0.1:{SQS}")
+flood_tests(tests, fetch_sessions, "max.incremental.fetch.session.cache.slots=1000000")
+flood_tests(tests, client_metrics)
+flood_tests(tests, connections)
+flood_tests(tests, unfinished_logins, *second_listener("SASL_PLAINTEXT"), f"sasl.enabled.mechanisms={SHA_256}", is_slow=True)
 if available():
     with tempfile.TemporaryDirectory() as folder:
         authority = Authority(folder)
         CONTEXT = authority.context()
         TLS = (*second_listener("SSL"), *(f"{key}={value}" for key, value in broker_settings(authority.issue("server")).items()))
-        test(tls_connections, *TLS)
-        test(https_connections, *TLS, f"weir.sqs.listener=127.0.0.1:{SQS}", "weir.sqs.tls.listener=SSL")
+        flood_tests(tests, tls_connections, *TLS, is_slow=True)
+        flood_tests(tests, https_connections, *TLS, f"weir.sqs.listener=127.0.0.1:{SQS}", "weir.sqs.tls.listener=SSL", is_slow=True)
 else:
     tests.skip("TLS connections", "openssl is not installed")
 tests.end()

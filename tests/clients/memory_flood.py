@@ -10,12 +10,14 @@
     tests.end()
 
 A flood may return a function, which is called after the restart. By default each flood runs with 128 MiB and 2 cores.
-WEIR_FLOOD="128:2 512:2 512:32" names other limits and core counts. Without a cgroup the tests are skipped.
+WEIR_FLOOD="128:2 512:2 512:32" names other limits and core counts, and a script's arguments select floods by name.
+A slow flood runs only with one of those, or with WEIR_DEPTH=thorough. Without a cgroup the tests are skipped.
 """
 import contextlib
 import itertools
 import os
 import pathlib
+import sys
 import threading
 import time
 
@@ -153,7 +155,10 @@ def survives(_name, flood, mib, cores, settings):
             raise
 
 
-def flood_tests(tests, flood, *settings):
+def flood_tests(tests, flood, *settings, is_slow=False):
+    wants_slow = os.environ.get("WEIR_DEPTH") == "thorough" or "WEIR_FLOOD" in os.environ
+    if flood.__name__ not in sys.argv[1:] and (sys.argv[1:] or (is_slow and not wants_slow)):
+        return
     name = flood.__name__.replace("_", " ")
     try:
         with memory_cgroup(MIB):
