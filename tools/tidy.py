@@ -31,7 +31,8 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "security": "calls", "controller": "security", "registry": "controller", "partition": "registry objects", "clients": "controller", "maps": "partition",
              "objects": "core", "tiering": "maps objects", "queues": "tiering",
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "sqs": "coordinators",
-             "metrics": "links sqs telemetry", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "metrics restore"}
+             "balancer": "partition",
+             "metrics": "links sqs telemetry balancer", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "metrics restore"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|http/api_exchange|cluster/(quorum_rebuild|copied_directory)|outbound/outbound_settings|"
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`

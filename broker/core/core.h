@@ -142,6 +142,8 @@ struct core {
     struct internal_growth *internal_growth; /* core 0 only: internal_growth.c */
     struct registering *registering;         /* core 0 only: metadata/registration.c */
     struct broker_watch *broker_watch;       /* core 0 only: metadata/broker_watch.c */
+    struct balancer *balancer;               /* core 0 only: balancer/balancer.h */
+    const struct disk_reports *disk_reports; /* core 0 only: controller/disk_reports.h */
     struct list auto_creations;              /* metadata/auto_create.c, with the next two */
     struct map auto_topics;
     uint64_t auto_seed;

@@ -83,6 +83,7 @@ bool config_is_dynamic(enum config_key key)
            key == CONFIG_REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS ||
            key == CONFIG_REMOTE_FETCH_MAX_WAIT_MS || key == CONFIG_WEIR_FILL_RATE ||
            key == CONFIG_CORDONED_LOG_DIRS ||
+           (key >= CONFIG_WEIR_BALANCER_DISK_PERCENT && key <= CONFIG_WEIR_BALANCER_SKEW_MS) ||
            key == CONFIG_ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE ||
            key == CONFIG_ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX;
 }

@@ -160,6 +160,29 @@ static int forwarding_compare(const struct image_block *b, const void *key)
     return order != 0 ? order : memcmp(x->id.at, y->id.at, sizeof(x->id.at));
 }
 
+static int intent_compare(const struct image_block *b, const void *key)
+{
+    const struct balancer_intent_record *x = record_of(b), *y = key;
+    int order = x->kind != y->kind ? COMPARE(x->kind, y->kind) : COMPARE(x->node_id, y->node_id);
+
+    return order != 0 ? order : uuid_compare(x->topic_id, y->topic_id);
+}
+
+static int move_compare(const struct image_block *b, const void *key)
+{
+    const struct balancer_move_record *x = record_of(b), *y = key;
+    int order = uuid_compare(x->topic_id, y->topic_id);
+
+    return order != 0 ? order : COMPARE(x->partition, y->partition);
+}
+
+static int pins_compare(const struct image_block *b, const void *key)
+{
+    const struct pinned_partitions_record *x = record_of(b), *y = key;
+
+    return uuid_compare(x->topic_id, y->topic_id);
+}
+
 static const struct {
     const struct message_info *type;
     struct image_order order;
@@ -182,6 +205,10 @@ static const struct {
     [RECORDS_SNS_TOPIC] = {&sns_topic_record_message, {record_of, sns_topic_compare}},
     [RECORDS_DELETED_QUEUE] = {&deleted_queue_record_message, {record_of, deleted_queue_compare}},
     [RECORDS_FORWARDING] = {&forwarding_record_message, {record_of, forwarding_compare}},
+    [RECORDS_BALANCER] = {&balancer_record_message, {record_of, single_compare}},
+    [RECORDS_INTENT] = {&balancer_intent_record_message, {record_of, intent_compare}},
+    [RECORDS_MOVE] = {&balancer_move_record_message, {record_of, move_compare}},
+    [RECORDS_PINS] = {&pinned_partitions_record_message, {record_of, pins_compare}},
 };
 
 /* ---- reading ---- */

@@ -31,6 +31,10 @@ enum image_record_set {
     RECORDS_SNS_TOPIC,      /* struct sns_topic_record, by name */
     RECORDS_DELETED_QUEUE,  /* struct deleted_queue_record, by topic */
     RECORDS_FORWARDING,     /* struct forwarding_record, by source_topic_id, then id */
+    RECORDS_BALANCER,       /* struct balancer_record; at most one */
+    RECORDS_INTENT,         /* struct balancer_intent_record, by kind, node_id, then topic_id */
+    RECORDS_MOVE,           /* struct balancer_move_record, by topic_id, then partition */
+    RECORDS_PINS,           /* struct pinned_partitions_record, by topic_id */
     RECORD_SET_COUNT,
 };
 
