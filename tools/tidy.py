@@ -27,7 +27,7 @@ LAYERS = {
 }
 # The folder of broker/ on which each of the others stands: it may include that one, and what that one may include.
 # The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
-STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "calls": "metadata",
+STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "placement": "replica", "image": "placement", "metadata": "image", "calls": "metadata",
              "security": "calls", "controller": "security", "registry": "controller", "partition": "registry objects", "clients": "controller", "maps": "partition",
              "objects": "core", "tiering": "maps objects", "queues": "tiering",
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "sqs": "coordinators",

@@ -15,7 +15,9 @@ if(RDKAFKA_FOUND)
   target_link_libraries(weir_rdkafka_load PRIVATE PkgConfig::RDKAFKA)
 endif()
 
-# weir_acl_bench needs no broker process.
-add_executable(weir_acl_bench ${CMAKE_SOURCE_DIR}/tests/bench/acl_bench.c)
-target_include_directories(weir_acl_bench PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_acl_bench PRIVATE weir_broker)
+# These need no broker process.
+foreach(name acl planner)
+  add_executable(weir_${name}_bench ${CMAKE_SOURCE_DIR}/tests/bench/${name}_bench.c)
+  target_include_directories(weir_${name}_bench PRIVATE ${CMAKE_SOURCE_DIR})
+  target_link_libraries(weir_${name}_bench PRIVATE weir_broker)
+endforeach()
