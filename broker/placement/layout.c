@@ -280,10 +280,8 @@ void layout_open(struct layout *l, struct layout_topic *t)
     count_open_topic(l, 1);
 }
 
-struct layout_partition *layout_sample(const struct layout *l, int64_t i)
+struct layout_partition *layout_sample(const struct layout_topic *t, int64_t i)
 {
-    const struct layout_topic *t = l->open;
-
     return &t->partitions[(t->count / 2 + i * t->stride) % t->count];
 }
 

@@ -104,8 +104,8 @@ struct layout *layout_new(const struct planner_input *in, struct arena *arena);
 /* Returns the index of the node with this id, or NO_NODE. */
 int layout_find(const struct layout *l, int32_t id);
 void layout_open(struct layout *l, struct layout_topic *t);
-/* Returns the open topic's partitions in an order in which each run of them is a fair sample of their sizes. `i` wraps around. */
-struct layout_partition *layout_sample(const struct layout *l, int64_t i);
+/* Returns the topic's partitions in an order in which each run of them is a fair sample of their sizes. `i` wraps around. */
+struct layout_partition *layout_sample(const struct layout_topic *t, int64_t i);
 
 /* These change a partition of the open topic. layout_move() adds a replica if `from` is NO_NODE, and removes one if `to` is. */
 void layout_move(struct layout *l, struct layout_partition *p, int from, int to, struct cause why);

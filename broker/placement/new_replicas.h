@@ -20,8 +20,8 @@ struct replica_tally {
 };
 
 struct new_replicas {
-    /* A snapshot with one topic. Its new partitions have no replicas, and its existing ones are pinned. At least one node that is not
-     * cordoned must be up. */
+    /* A snapshot with one topic. Its new partitions have no replicas, and its existing ones are pinned. New partitions need a node
+     * that is up. */
     struct planner_input input;
     const struct replica_tally *tallies; /* of all existing partitions, including this topic's */
     int32_t tally_count;

@@ -28,6 +28,14 @@ size_t planner_bytes_max(int64_t topic_count, int64_t partition_count)
            (size_t)partition_count * per_partition;
 }
 
+bool planner_pauses_copies(int64_t capacity, int64_t free_bytes, int32_t disk_limit_percent)
+{
+    int64_t free_min = MIN(capacity / 100 * (100 - PLANNER_PAUSE_PERCENT),
+                           capacity / 200 * (100 - disk_limit_percent));
+
+    return free_bytes >= 0 && free_bytes < free_min;
+}
+
 /* A later step can open a move for an earlier one, so the steps repeat until the layout is stable. */
 static void run_steps(struct layout *l)
 {
@@ -81,7 +89,9 @@ static void list_differences(const struct layout *l, struct difference *out)
     for (const struct layout_topic *t = l->topics; t < l->topics + l->in->topic_count; t++) {
         int32_t first = count;
 
-        for (const struct layout_partition *p = t->partitions; p < t->partitions + t->count; p++) {
+        for (int32_t i = 0; i < t->count; i++) {
+            const struct layout_partition *p = layout_sample(t, i);
+
             if (differs(l, p)) {
                 out[count++] = (struct difference){.topic = t, .partition = p};
             }

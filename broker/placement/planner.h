@@ -1,7 +1,7 @@
 /* broker/placement/planner.h: decides which nodes hold each partition's replicas, and which of them is the preferred leader.
  *
  * The planner is a pure function from a snapshot of the cluster to a list of moves. It uses only its arguments, so it runs on any
- * thread. A large cluster takes about a second: call it from a helper job (base/env.h), not on a core.
+ * thread. A large cluster takes up to a second: call it from a helper job (base/env.h), not on a core.
  *
  * GOALS    In order of priority:
  *            1. Each partition has the wanted number of replicas, and none is on a node that is leaving or lost.
@@ -25,6 +25,7 @@ enum {
     PLANNER_NO_NODE = -1,
     /* Goal 1 may fill a disk up to this, if no node has room below planner_input.disk_limit_percent. */
     PLANNER_REPAIR_LIMIT_PERCENT = 85,
+    PLANNER_PAUSE_PERCENT = 90, /* see planner_pauses_copies() */
 };
 
 /* ---- the snapshot ---- */
@@ -156,6 +157,10 @@ struct planner_plan {
 size_t planner_bytes_max(int64_t topic_count, int64_t partition_count);
 /* The plan lives in `arena`. Returns false if the arena is exhausted. Equal inputs give equal plans. */
 bool planner_plan(const struct planner_input *in, struct arena *arena, struct planner_plan *out);
+
+/* True if a node with this disk pauses the copies that it receives, whoever started them. It does so above PLANNER_PAUSE_PERCENT, or
+ * halfway between the disk limit and a full disk if that is higher. */
+bool planner_pauses_copies(int64_t capacity, int64_t free_bytes, int32_t disk_limit_percent);
 
 /* Plain words for operators, without a final period, such as "node 4 is leaving". */
 struct bytes planner_reason_text(enum planner_reason reason, int32_t node, struct arena *arena);

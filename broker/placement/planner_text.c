@@ -74,7 +74,7 @@ struct bytes planner_refusal_text(const struct planner_refusal *r, struct arena 
     if (r->obstacle == PLANNER_NO_SPACE) {
         return arena_format(arena,
                             "%.*s: no suitable node has room for more than %.*s. Add a node, "
-                            "enlarge the disks, or delete data.",
+                            "enlarge the disks, delete data, or raise weir.balancer.disk.percent.",
                             BYTES_ARG(problem), BYTES_ARG(room));
     }
     return arena_format(arena, "%.*s: %s", BYTES_ARG(problem), obstacles[r->obstacle]);

@@ -155,14 +155,14 @@ static void move_best(struct spread *s, struct layout_partition *p)
 static bool exchange_from(struct spread *s, int32_t index, int from)
 {
     const struct gauge *g = &s->gauges->load;
-    struct layout_partition *p = layout_sample(s->layout, index), *partner = NULL;
+    struct layout_partition *p = layout_sample(s->layout->open, index), *partner = NULL;
     uint64_t targets = gauge_excess(g, from) > 0 ? useful_targets_of(s, p, from) : 0;
     int32_t count = MIN(s->layout->open->count, (int32_t)PARTNERS_MAX);
     struct rank best = RANK_WORST;
     int best_to = NO_NODE;
 
     for (int32_t i = 1; targets != 0 && i < count; i++) {
-        struct layout_partition *q = layout_sample(s->layout, index + i);
+        struct layout_partition *q = layout_sample(s->layout->open, index + i);
         int64_t gain = p->load[s->role] - q->load[s->role];
 
         /* Two partitions of nearly the same size are not worth two copies. */
@@ -193,7 +193,7 @@ static bool exchange_from(struct spread *s, int32_t index, int from)
 
 static void exchange_best(struct spread *s, int32_t index)
 {
-    const struct layout_partition *p = layout_sample(s->layout, index);
+    const struct layout_partition *p = layout_sample(s->layout->open, index);
     uint64_t sources = p->load[s->role] > 0 ? layout_sources(s->layout, p, s->role) : 0;
 
     for (bool done = false; sources != 0 && !done;) {
@@ -258,7 +258,7 @@ static void visit_partitions(struct spread *s)
         if (s->step == STEP_EXCHANGE) {
             exchange_best(s, i);
         } else {
-            move_best(s, layout_sample(s->layout, i));
+            move_best(s, layout_sample(s->layout->open, i));
         }
     }
 }

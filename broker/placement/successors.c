@@ -85,7 +85,7 @@ static void exchange_successor(struct layout *l, struct layout_partition *p, uin
     int from = p->nodes[1], best_to = NO_NODE;
 
     for (int32_t i = 0; targets != 0 && i < MIN(l->open->count, (int32_t)PARTNERS_MAX); i++) {
-        struct layout_partition *q = layout_sample(l, p - l->open->partitions + i);
+        struct layout_partition *q = layout_sample(l->open, p - l->open->partitions + i);
 
         for (uint64_t rest = q->holders & targets; rest != 0;) {
             int to = node_take(&rest);

@@ -240,10 +240,11 @@ TEST(a_drain_that_does_not_fit_is_refused_with_the_numbers)
     w->in.scope = PLANNER_REPAIR;
     w->nodes[3].leaving = true;
     check_refused(w, PLANNER_NO_SPACE, 9);
-    CHECK_BYTES_EQ(planner_refusal_text(plan(w).refusals, arena),
-                   BYTES("9 replicas (432.0 MiB) cannot move off node 3: no suitable node has room "
-                         "for more than 35.5 MiB. "
-                         "Add a node, enlarge the disks, or delete data."));
+    CHECK_BYTES_EQ(
+        planner_refusal_text(plan(w).refusals, arena),
+        BYTES("9 replicas (432.0 MiB) cannot move off node 3: no suitable node has room "
+              "for more than 35.5 MiB. "
+              "Add a node, enlarge the disks, delete data, or raise weir.balancer.disk.percent."));
 }
 
 TEST(a_repeated_drain_adds_nothing_and_leaves_a_restarting_node_alone)
@@ -341,6 +342,14 @@ TEST(a_full_disk_sheds_replicas_unless_they_are_pinned)
         p->pinned = false;
     }
     CHECK(settle(w, INT32_MAX).after[3].disk_used <= 750 * MIB);
+}
+
+TEST(a_higher_disk_limit_also_raises_the_level_at_which_copies_pause)
+{
+    CHECK(!planner_pauses_copies(1000, 100, 50) && planner_pauses_copies(1000, 99, LIMIT));
+    CHECK(!planner_pauses_copies(1000, 20, 96) && planner_pauses_copies(1000, 19, 96));
+    CHECK(!planner_pauses_copies(1000, 0, 100));
+    CHECK(!planner_pauses_copies(1000, PLANNER_UNKNOWN, LIMIT));
 }
 
 /* ---- balance ---- */
