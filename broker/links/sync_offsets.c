@@ -3,7 +3,8 @@
  * A failure of one group or broker does not keep the others from being copied. The step fails at its end.
  *
  * ListGroups has no error for the groups of an offline partition of __consumer_offsets, so before a promotion the step checks their leaders. If
- * the login may not see that topic, it looks up the coordinators of a sample of the groups that the task has seen.
+ * the login may not see that topic, it looks up the coordinators of a sample of the groups that the task has seen,
+ * and warns in every round.
  */
 #include "broker/links/link_steps.h"
 
@@ -31,6 +32,7 @@ enum {
 /* Kept from round to round. */
 struct seen_groups {
     int64_t count;               /* the number of groups in the last round without a failure */
+    bool sees_leaders;           /* the login may describe __consumer_offsets */
     struct buf samples[SAMPLES]; /* ids, by their hash; empty: none */
 };
 
@@ -104,7 +106,9 @@ static void start(struct task *t)
     if (context->kept == NULL && !context->is_dry_run) {
         context->kept = seen_groups_new();
     }
-    if (context->is_final) {
+    const struct seen_groups *seen = context->kept;
+
+    if (context->is_final || (seen != NULL && !seen->sees_leaders)) {
         describe_leaders(s);
     } else {
         list_next_broker(t);
@@ -126,11 +130,23 @@ static bool is_listed(const struct step_context *context, int32_t broker)
 static void leaders_described(struct task *t)
 {
     const struct offset_sync *s = context_of(t)->state;
+    struct step_context *context = context_of(t);
+    struct seen_groups *seen = context->kept;
+    const bool is_denied = s->leaders.topics.len > 0 &&
+                           s->leaders.topics.at[0].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
 
-    for (int32_t i = 0; i < s->leaders.topics.len; i++) {
+    if (seen != NULL) {
+        seen->sees_leaders = !is_denied;
+    }
+    if (is_denied) {
+        step_note(context,
+                  "If a broker of the source is down, a promotion can miss the last offsets of its "
+                  "groups. Grant the login Describe on the topic __consumer_offsets.");
+    }
+    for (int32_t i = 0; context->is_final && i < s->leaders.topics.len; i++) {
         const struct metadata_response_topic *topic = &s->leaders.topics.at[i];
 
-        if (topic->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+        if (is_denied) {
             find_next_sample(t);
             return;
         }

@@ -185,6 +185,43 @@ static bool recall_copies(struct task *t)
     return true;
 }
 
+static bool lists(const struct quota_list *list, const struct client_quota_record *r)
+{
+    const enum quota_kind kind = quota_kind_find(r->key);
+    struct quotas probe = {.part_count = MIN(r->entity.len, PARTS_MAX)};
+
+    for (int32_t i = 0; i < probe.part_count; i++) {
+        probe.parts[i] = r->entity.at[i];
+    }
+    const struct quotas *found =
+        list == NULL ? NULL
+                     : bsearch(&probe, list->at, (size_t)list->len, sizeof(probe), by_entity);
+
+    return found != NULL && kind != QUOTA_KIND_COUNT && found->values[kind] > 0;
+}
+
+/* Without marks, a quota that the source has removed unnoticed looks like one of this cluster's own. */
+static void note_unmarked(struct task *t)
+{
+    const struct quota_sync *s = context_of(t)->state;
+    const struct image *image = t->core->image;
+    int32_t count = 0;
+
+    for (int32_t i = 0;
+         !image_allows(image, FEATURE_LEVEL_5) && i < image_record_count(image, RECORDS_QUOTA);
+         i++) {
+        const struct client_quota_record *r = image_record_at(image, RECORDS_QUOTA, i);
+
+        count += !lists(s->now, r) && !lists(context_of(t)->kept, r);
+    }
+    if (count > 0) {
+        step_note(context_of(t),
+                  "%d quotas exist only here. Below feature level 5, the link can miss that the "
+                  "source has removed one. Compare the clusters with 'weir quota list'.",
+                  count);
+    }
+}
+
 static void described(struct task *t)
 {
     struct quota_sync *s = context_of(t)->state;
@@ -197,6 +234,7 @@ static void described(struct task *t)
                 !recall_copies(t))) {
         task_fail(t, "The source has more quotas than this broker can compare.");
     } else if (!context_of(t)->is_dry_run) {
+        note_unmarked(t);
         alter_next(t);
         return;
     }

@@ -419,9 +419,12 @@ TEST(link_sync_holds_up_a_promotion_while_a_source_coordinator_is_offline)
     kafka.coordinator_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "no live coordinator"));
     kafka.coordinator_error = KAFKA_GROUP_AUTHORIZATION_FAILED;
-    check_run(s, &link_sync_offsets, NULL);
+    check_run(s, &link_sync_offsets, "can miss");
     kafka.coordinator_error = KAFKA_NONE; /* the groups were deleted */
-    check_run(s, &link_sync_offsets, NULL);
+    check_run(s, &link_sync_offsets, "can miss");
+    s->is_final = false;
+    check_run(s, &link_sync_offsets, "can miss");
+    s->is_final = true;
     kafka.topic_error = KAFKA_NONE;
     check_run(s, &link_sync_offsets, NULL);
     server_free(&server);
@@ -784,5 +787,14 @@ TEST(link_sync_copies_quotas_and_removes_only_its_own)
     check_run(s, &link_sync_quotas, NULL);
     CHECK(quota(s, "changed") == 1500 && quota(s, "removed") == 0);
     CHECK(quota(s, "taken over") == 3500 && quota(s, "local") == 4000);
+    stage_free(s);
+}
+
+TEST(link_sync_names_the_quotas_that_may_be_stale_below_level_5)
+{
+    struct stage *s = stage_new(arena, NULL, PAIRS("weir.feature.level.max", "4"));
+
+    set_quota(&s->target, "stale", 2000);
+    check_run(s, &link_sync_quotas, "1 quotas exist only here");
     stage_free(s);
 }
