@@ -52,6 +52,14 @@ static void describe_partition(const struct reported_mirror *m, int32_t index,
     }
 }
 
+/* A step's failure can name any topic, group, user or subject, and so can the reason why a promotion waits. */
+static struct bytes visible_reason(const struct description *d, struct bytes reason)
+{
+    return reason.len == 0 || access_whole_cluster(d->rq, ACL_ALTER)
+               ? reason
+               : BYTES("Only users with Alter on the cluster see the reason.");
+}
+
 static struct bytes mirror_message(const struct description *d, const struct reported_mirror *m)
 {
     const struct request *rq = d->rq;
@@ -67,7 +75,8 @@ static struct bytes mirror_message(const struct description *d, const struct rep
     if (m->record->state == MIRROR_COPYING) {
         return BYTES("");
     }
-    return d->out->message.len > 0 || m->wait.at == NULL ? d->out->message : m->wait;
+    return d->out->message.len > 0 || m->wait.at == NULL ? d->out->message
+                                                         : visible_reason(d, m->wait);
 }
 
 static void describe_mirrors(const struct description *d)
@@ -113,7 +122,7 @@ static void describe_steps(const struct description *d)
             .name = step->name,
             .succeeded_ms = step->succeeded_ms,
             .count = step->count,
-            .failure = step->failure,
+            .failure = visible_reason(d, step->failure),
             .notes = shows_notes ? step->notes : (struct string_array){0}};
     }
 }

@@ -525,3 +525,21 @@ TEST(link_does_not_copy_its_own_cluster_and_every_plan_is_audited)
     CHECK_EQ(audited, 2);
     trio_free(&t);
 }
+
+TEST(link_shows_why_a_step_fails_only_to_users_who_may_alter_it)
+{
+    const struct describe_links_request in = {.name = LINK, .include_status = true};
+    struct describe_links_response seen;
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link_stage_start(&s, arena, 1, SECURED);
+    stage_create(&s.source, JOBS, NULL);
+    s.source.at[0].node->options.api_find = find_bad_metadata;
+    CHECK_EQ(link_create(t, NULL, link_request(SOURCE_ADDRESS)).error_code, KAFKA_NONE);
+    AWAIT(t, link_describe(t).steps.at[0].failure.len > 0);
+    allow_ann(t, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    link_call(t, &ann, API_DESCRIBE_LINKS, &in, &seen);
+    CHECK(text_has(seen.links.at[0].steps.at[0].failure, "Only users with Alter"));
+    link_stage_free(&s);
+}
