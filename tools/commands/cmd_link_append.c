@@ -9,6 +9,7 @@
 #include "base/durable_file.h"
 #include "protocol/record_batch.h"
 #include "protocol/wire.h"
+#include "tools/admin/configs.h"
 #include "tools/client/producer.h"
 #include "tools/links/partition_pair.h"
 #include "tools/links/saved_file.h"
@@ -69,6 +70,33 @@ static enum err check_schemas(const struct appending *a, struct bytes path)
 
     err_crumbs_reset();
     return fail(ERR_USAGE, "%.*s (--accept-schema-conflicts appends anyway)", BYTES_ARG(cause));
+}
+
+/* Refuses records that could repeat or replace newer ones. */
+static enum err check_effect(const struct appending *a, struct bytes path)
+{
+    const struct configs_target topic = {CONFIGS_TOPIC, a->topic.topic.name, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config policy;
+
+    if (cli_has(a->cli, CLI_OPT_FORCE)) {
+        return OK;
+    }
+    if (bytes_ends_with(path, BYTES(".unfinished"))) {
+        return fail(ERR_USAGE,
+                    "its transactions were not committed, so their producers have probably sent "
+                    "the records again; --force appends them anyway");
+    }
+    if (configs_find(a->cli, &topic, BYTES("cleanup.policy"), &policy) != OK) {
+        err_crumbs_reset();
+        return fail(ERR_USAGE,
+                    "cannot tell whether the topic is compacted, which needs DescribeConfigs on "
+                    "it; --force appends anyway");
+    }
+    return strstr(cli_cstr(a->cli->arena, policy.value), "compact") == NULL
+               ? OK
+               : fail(ERR_USAGE,
+                      "the topic is compacted, so the records would replace newer values of their "
+                      "keys; --force appends them anyway");
 }
 
 /* A saved line begins with its topic, whose name needs no escapes. */
@@ -275,6 +303,7 @@ static enum err append_file(struct appending *a, struct bytes path)
     TRY(topic_side_load(c, c->arena, c->arguments[0], &a->topic));
     a->hash = bytes_hash((struct bytes){a->topic.topic.topic_id.at, sizeof(struct uuid)}, 0);
     TRY(saved_file_read(c, path, check_line, a));
+    TRY(check_effect(a, path));
     TRY(check_schemas(a, path));
     a->line_count = a->line;
     a->line = 0;
