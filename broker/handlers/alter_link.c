@@ -6,7 +6,10 @@
 #include "schema/alter_link.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/image/schema_missing.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/links/link_change.h"
+#include "broker/metadata/id_skip.h"
 #include "broker/security/owner.h"
 
 /* Returns true if the request has the field. */
@@ -83,9 +86,13 @@ static void decide_alter_link(struct metadata *m, struct link_change *c)
     why = why.at != NULL ? why : link_check(metadata_draft(m), &link, c->rq->arena);
     if (why.at != NULL) {
         link_change_refuse(c, KAFKA_INVALID_REQUEST, why);
-    } else {
-        metadata_put_record(m, &link_record_message, &link);
+        return;
     }
+    metadata_store_old_reservations(m);
+    if (schema_link_skips_schemas(old) && !schema_link_skips_schemas(&link)) {
+        metadata_reserve_schema_ids(m, schema_holder_of_link(&(struct schema_name_room){0}, &link));
+    }
+    metadata_put_record(m, &link_record_message, &link);
 }
 
 void handle_alter_link(struct request *rq, const struct alter_link_request *in,

@@ -2,6 +2,7 @@
  *
  * A topic, its folder, its restored ends and the next producer id are one metadata change. The broker that sends the request has checked
  * the user's access, and audits the restore. A dedicated controller needs no object store for this.
+ * A request without a topic and without records reserves the free schema ids for its source.
  */
 #include "schema/apply_restore.h"
 #include "broker/handlers/handler.h"
@@ -169,6 +170,9 @@ static void decide(struct metadata *m, struct metadata_change *change)
                             &(struct restored_snapshot_record){.source = a->in->source,
                                                                .written_ms = a->in->snapshot_ms,
                                                                .kinds = a->in->completed_kinds});
+    } else if (a->in->records.len == 0 && !a->in->validate_only) {
+        metadata_reserve_schema_ids(m, a->in->source);
+        metadata_skip_schema_ids(m);
     } else {
         decide_records(m, a);
     }

@@ -34,6 +34,7 @@ static void decide_delete_link(struct metadata *m, struct link_change *c)
                                         "over or delete them first.",
                                         mirrors));
     } else {
+        metadata_store_old_reservations(m);
         metadata_put_record(m, &remove_link_record_message,
                             &(struct remove_link_record){.name = link->name});
         metadata_require_schema_range(m);

@@ -6,11 +6,9 @@
 #include "schema/restore_remote_snapshot.h"
 #include "broker/handlers/handler.h"
 
-#include "base/array.h"
-#include "base/sort.h"
 #include "broker/core/node.h"
 #include "broker/image/restored_topics.h"
-#include "broker/image/schema_missing.h"
+#include "broker/image/schema_store.h"
 #include "broker/restore/backup_records.h"
 #include "broker/restore/cluster_files.h"
 #include "broker/restore/store_task.h"
@@ -29,11 +27,12 @@ struct snapshot_restore {
     uint32_t entry_at; /* the listing is read from its end */
     bool is_second_read;
     bool is_recorded;
+    bool is_own;           /* the snapshot is of this cluster */
     int32_t earlier_kinds; /* bits of the kinds that an earlier restore has completed */
     struct bytes rest;     /* the records that are still to be sent */
     struct arena scratch;  /* for one record, or one call */
-    /* The ids of the snapshot's default context, in ascending order. */
-    ARRAY_OF(int32_t) schema_ids;
+    int32_t
+        next_schema; /* the position of the first local schema that find_taken_id() has not passed */
     struct apply_restore_response applied;
 };
 
@@ -114,37 +113,28 @@ static void check_missing_id(struct snapshot_restore *s, const struct backup_rec
     struct bytes *refusal = &s->out->kinds.at[BACKUP_SCHEMAS].refusal;
 
     if (refusal->at == NULL && backup_record_check_id(image, s->in->cluster, r) != OK &&
-        !bytes_equal(s->in->cluster, cluster_own_name(image, s->rq->arena))) {
+        !s->is_own) {
         *refusal = arena_format(s->rq->arena, "An id is reserved, because %s", err_reason());
     }
 }
 
-/* Looks for an id that the snapshot lists as missing, and that has a schema here. A snapshot has its schemas before that list. */
-static enum err find_taken_id(struct snapshot_restore *s, const struct backup_record *r)
+/* Looks for a local schema that the snapshot lacks. The old cluster may have given its id to another schema after the snapshot. Call it
+ * for each schema of the snapshot, which are in the store's order, and then with NULL. */
+static void find_taken_id(struct snapshot_restore *s, const struct schema_record *next)
 {
-    if (r->type == &schema_record_message) {
-        const struct schema_record *x = r->record;
+    const struct schema_store *store = image_schemas(s->rq->image);
 
-        if (bytes_equal(x->context, SCHEMA_DEFAULT_CONTEXT) &&
-            !ARRAY_APPEND(s->store.task.arena, s->schema_ids.at, s->schema_ids.len,
-                          s->schema_ids.capacity, x->id)) {
-            return fail(ERR_NOMEM, "out of memory for the schema ids");
+    for (; !s->is_own && s->next_schema < schema_store_schema_count(store); s->next_schema++) {
+        const struct stored_schema local = schema_store_schema_at(store, s->next_schema);
+        const int order = next == NULL ? -1 : bytes_compare(local.context, next->context);
+
+        if (order > 0 || (order == 0 && local.id > next->id)) {
+            return;
         }
-    } else if (r->type == &schema_setting_record_message && s->out->taken_schema_id == 0) {
-        const struct schema_setting_record *x = r->record;
-        const struct schema_missing entry = schema_missing_parse(x->scope);
-        const int32_t at = LOWER_BOUND(i, s->schema_ids.len, s->schema_ids.at[i] < entry.id);
-        const bool is_in_snapshot = at < s->schema_ids.len && s->schema_ids.at[at] == entry.id;
-
-        s->out->lacks_schemas |= bytes_starts_with(x->scope, BYTES(SCHEMA_RESERVATION_PREFIX));
-        if (entry.topic.len > 0 && !is_in_snapshot && !schema_id_is_from_range(entry.id) &&
-            access_checked_topic(s->rq->image, entry.topic) == NULL) {
-            s->out->lacks_schemas = true;
-            s->out->taken_schema_id =
-                schema_missing_is_taken(image_schemas(s->rq->image), entry) ? entry.id : 0;
+        if ((order < 0 || local.id < next->id) && !schema_id_is_from_range(local.id)) {
+            s->out->taken_schema_id = MAX(s->out->taken_schema_id, local.id);
         }
     }
-    return OK;
 }
 
 static void count_record(struct snapshot_restore *s, const struct backup_record *r)
@@ -254,14 +244,17 @@ static enum err read_metadata(struct snapshot_restore *s)
     }
     TRY(cluster_file_read(s->store.content, s->store.task.arena, &metadata_backup_message,
                           &backup));
-    s->schema_ids.len = s->out->taken_schema_id = 0;
+    s->next_schema = s->out->taken_schema_id = 0;
     for (struct bytes rest = backup.records; rest.len > 0;) {
         TRY(next_record(s, &rest, &r));
-        TRY(find_taken_id(s, &r));
+        if (r.type == &schema_record_message) {
+            find_taken_id(s, r.record);
+        }
         if (!is_skipped(s, &r)) {
             count_record(s, &r);
         }
     }
+    find_taken_id(s, NULL);
     if (s->out->kinds.at[BACKUP_ACLS].added > 0) {
         TRY(check_acls(s, backup.records));
     }
@@ -339,12 +332,30 @@ void handle_restore_remote_snapshot(struct request *rq,
         *s = (struct snapshot_restore){.rq = rq, .in = in, .out = out};
         arena_init(&s->scratch, RECORD_ARENA_BYTES);
         store_task_serve(&s->store, rq, deinit);
+        s->is_own = bytes_equal(in->cluster, cluster_own_name(rq->image, rq->arena));
         store_task_list(&s->store.task, cluster_folder(s->store.task.arena, in->cluster), listed);
     }
 }
 
+static void reserve_ids(struct snapshot_restore *s)
+{
+    struct apply_restore_request in;
+
+    apply_restore_request_init(&in);
+    in.source = s->in->cluster;
+    s->is_recorded = true; /* so send_chunk() only responds */
+    task_call(&s->store.task,
+              (struct task_call){
+                  .to = task_controller(), .api = API_APPLY_RESTORE, .in = &in, .out = &s->applied},
+              send_chunk);
+}
+
 static void listed(struct task *t)
 {
+    if (t->err == OK && restore_of(t)->in->reserves_ids) {
+        reserve_ids(restore_of(t));
+        return;
+    }
     restore_of(t)->entry_at = store_task_of(t)->entry_count;
     read_newest(restore_of(t));
 }
@@ -363,7 +374,8 @@ static void read_newest(struct snapshot_restore *s)
         }
     }
     s->out->written_ms = -1;
-    s->out->kinds.len = 0;
+    s->out->kinds.len = s->next_schema = 0;
+    find_taken_id(s, NULL);
     respond(t);
 }
 

@@ -65,7 +65,7 @@ static const struct link_record *link_of(const struct image *image, struct bytes
     return mirror == NULL ? NULL : image_link_by_id(image, mirror->link_id);
 }
 
-static bool skips_schemas(const struct link_record *link)
+bool schema_link_skips_schemas(const struct link_record *link)
 {
     for (int32_t i = 0; link != NULL && i < link->skipped_steps.len; i++) {
         if (bytes_equal(link->skipped_steps.at[i], BYTES("schemas"))) {
@@ -79,7 +79,7 @@ bool schema_missing_is_at_risk(const struct image *image, struct schema_missing 
 {
     return image != NULL && entry.id > 0 && !schema_id_is_from_range(entry.id) &&
            image_topic_by_name(image, entry.topic) != NULL &&
-           !skips_schemas(link_of(image, entry.topic));
+           !schema_link_skips_schemas(link_of(image, entry.topic));
 }
 
 /* Is this subject, which is not in the default context, named like the entry's? */
@@ -151,41 +151,6 @@ enum err schema_missing_check_id(const struct image *image, const struct schema_
                         "records from another source use id %d. If their consumers use that "
                         "source's registry: weir link alter %.*s --skip schemas",
                         entry.id, BYTES_ARG(other->name));
-        }
-    }
-    return OK;
-}
-
-bool schema_missing_has_reservation(const struct schema_store *s)
-{
-    const struct schema_range all = schema_missing_entries(s, BYTES(SCHEMA_RESERVATION_PREFIX));
-
-    return all.first < all.end;
-}
-
-enum err schema_missing_check_reservations(const struct schema_store *s, struct bytes cluster,
-                                           struct stored_version version)
-{
-    const struct schema_range all = schema_missing_entries(s, BYTES(SCHEMA_RESERVATION_PREFIX));
-    const struct schema_range uses = schema_store_uses_in(s, version.subject, version.id);
-    const struct bytes context = schema_subject_context(version.subject);
-    struct stored_schema existing;
-    const bool takes_id = bytes_equal(context, SCHEMA_DEFAULT_CONTEXT)
-                              ? !schema_store_schema(s, context, version.id, &existing)
-                              : uses.first == uses.end && topic_of(version.subject).len > 0;
-
-    if (!takes_id || schema_id_is_from_range(version.id)) {
-        return OK;
-    }
-    for (int32_t at = all.first; at < all.end; at++) {
-        const struct bytes scope = schema_store_setting_at(s, at).scope;
-
-        if (!bytes_equal(bytes_slice(scope, strlen(SCHEMA_RESERVATION_PREFIX), SIZE_MAX),
-                         cluster)) {
-            return fail(ERR_USAGE,
-                        "restored records may use id %d. Restore with --all, or run: weir schema "
-                        "config --unset compatibility %.*s",
-                        version.id, BYTES_ARG(scope));
         }
     }
     return OK;

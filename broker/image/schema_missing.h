@@ -5,8 +5,6 @@
  *
  * FORMAT  An entry is the registry's configuration for the scope "weir-missing-schema/SUBJECT/ID". SUBJECT is TOPIC-key or TOPIC-value,
  *         and ID is a number or a GUID. So every release with a registry can store the list.
- * RESTORE The scope SCHEMA_RESERVATION_PREFIX + CLUSTER reserves all free ids outside the ranges for that cluster's snapshot, because
- *         the ids that the restored records use are unknown. `weir remote restore` sets and removes it.
  * OWNER   Any thread. Results point into the store.
  */
 #pragma once
@@ -40,14 +38,12 @@ bool schema_missing_is_taken(const struct schema_store *s, struct schema_missing
  * records from another source would be decoded with that schema. It reads the whole list. */
 enum err schema_missing_check_id(const struct image *image, const struct schema_store *s,
                                  const struct link_record *link, struct stored_version version);
-bool schema_missing_has_reservation(const struct schema_store *s);
-/* Like schema_missing_check_id(), for reservations. `cluster` names the snapshot that `version` comes from, or is empty. */
-enum err schema_missing_check_reservations(const struct schema_store *s, struct bytes cluster,
-                                           struct stored_version version);
 /* Adds the parameter that names the writing link to the target of a registry request. Returns null
  * if the arena is exhausted. */
 struct bytes schema_missing_link_target(struct arena *arena, struct bytes target,
                                         struct uuid link_id);
 
+/* False for NULL. */
+bool schema_link_skips_schemas(const struct link_record *link);
 /* Do the ids of both links come from one registry? */
 bool schema_links_share_registry(const struct link_record *a, const struct link_record *b);

@@ -10,31 +10,28 @@
  *            topic's ids are ignored for a while unless they are plausible. That time grows unless the topic has a subject.
  * PLAUSIBLE  It is in a header, or in a block of ids that either registry uses or will use next.
  *
+ * An id of unknown meaning passes only after the free ids are reserved for the source (broker/image/schema_reservation.h).
+ *
  * A schema is registered before its records are written. So a miss, or the source's list of blocks, is valid only for the records that the
  * source had before the request. The number of fetch responses so far serves as the clock for that.
  */
 #include "broker/links/mirror_schemas.h"
 
-#include "base/array.h"
 #include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/sort.h"
 #include "broker/image/schema_ids.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/missing_schemas.h"
 #include "broker/links/schema_copy.h"
+#include "broker/links/source_ids.h"
 #include "protocol/batch_copy.h"
-#include "protocol/registry/client/registry_call.h"
-#include "protocol/registry/client/registry_version.h"
-#include "schema/apis.h"
-#include "schema/registry_request.h"
 
 #include <stdio.h>
 
 enum {
     SUBJECT_BYTES = 256 + sizeof("-value"),
-    ADMITTED_MAX = 1 << 16, /* of one topic's keys, or of its values */
     ADMITTED_US = 600 * US_PER_S,
     MISSES_MAX = 16,
     IGNORE_US = 10 * US_PER_S,
@@ -47,22 +44,7 @@ enum {
     SUSPENDED_US = 60 * US_PER_S,
     HELD_US = 3 * US_PER_S,
     HELD_REASON_BYTES = 256,
-    BLOCKS_US =
-        5 * US_PER_S, /* how long this registry's blocks are used if the source lists none */
-    LISTING_INTERVAL_US = 20 * US_PER_MS, /* limits the load on the source's controller */
-    BLOCKS_MAX = 1 << 14,                 /* of each registry */
-    PROBE_BYTES_MAX = 8 << 20,
     LOG_INTERVAL_US = 60 * US_PER_S,
-};
-
-struct id_entry {
-    uint64_t hash; /* a numeric id is its own hash */
-    /* For an id that was not found: mirror_core.responses when the source was last asked. */
-    uint64_t asked_at;
-};
-
-struct id_set {
-    ARRAY_OF(struct id_entry) hashes; /* sorted */
 };
 
 /* The keys or the values of one topic. */
@@ -89,33 +71,18 @@ struct found_id {
 };
 
 struct mirror_schemas {
-    enum { SCHEMAS_IDLE, SCHEMAS_PROBING, SCHEMAS_LISTING, SCHEMAS_COPYING } state;
     struct core *core;
     struct map subjects;
-    uint64_t asked_at;         /* mirror_core.responses when the current copy or listing began */
+    struct source_ids source;
+    uint64_t asked_at;         /* mirror_core.responses when the current copy began */
     uint64_t retry_us, log_us; /* the earliest times of the next request and the next warning */
     uint64_t failing_us, suspended_until_us; /* see FAILING_US_MAX */
 
-    /* For SCHEMAS_COPYING. */
-    struct schema_copy *copy;
+    /* The current request. */
+    struct schema_copy *copy; /* NULL: none */
     struct found_id id;
     uint64_t began_us;
     bool gives_up, has_url;
-
-    /* For SCHEMAS_PROBING, which finds out whether the source has a built-in registry. */
-    enum { SOURCE_UNKNOWN, SOURCE_WEIR, SOURCE_OTHER } source;
-    struct outbound_call probe;
-    struct api_versions_request probe_request;
-    struct api_versions_response probe_response;
-    struct arena arena;
-
-    /* For SCHEMAS_LISTING, which reads the source's blocks of ids. It also uses `probe` and `arena`. */
-    struct id_set blocks;
-    uint64_t blocks_asked_at; /* if the source has listed them; otherwise 0 */
-    uint64_t blocks_until_us; /* if the source has not listed them */
-    uint64_t next_listing_us;
-    struct registry_request_request list_request;
-    struct registry_request_response list_response;
 };
 
 /* The search for ids in one batch. */
@@ -124,12 +91,15 @@ struct scan {
     const struct mirror_partition *mirror;
     const struct link_record *link;
     bool may_ask, makes_progress;
-    enum err verdict; /* as mirror_schemas_await() returns it */
+    bool may_pass_unknown; /* the link's reservation was found */
+    enum err verdict;      /* as mirror_schemas_await() returns it */
     struct scanned_side {
         struct subject_state *subject; /* NULL until a record has an id */
         uint64_t passed;               /* the hash of the last id that needed nothing */
     } sides[2];
 };
+
+static void source_responded(struct source_ids *source, enum source_ids_outcome outcome);
 
 /* ---- what is known ---- */
 
@@ -160,7 +130,7 @@ static struct subject_state *subject_of(const struct mirror_partition *m, bool i
 
     if (c->schemas == NULL && (c->schemas = mem_zalloc(1, sizeof(*c->schemas))) != NULL) {
         c->schemas->core = c->mirrors->core;
-        arena_init(&c->schemas->arena, PROBE_BYTES_MAX);
+        source_ids_init(&c->schemas->source, c->mirrors->core, source_responded);
     }
     struct mirror_schemas *s = c->schemas;
 
@@ -184,39 +154,6 @@ static struct subject_state *subject_of(const struct mirror_partition *m, bool i
     return subject;
 }
 
-static const struct id_entry *find_hash(const struct id_set *set, uint64_t hash)
-{
-    const int32_t at = LOWER_BOUND(i, set->hashes.len, set->hashes.at[i].hash < hash);
-
-    return at < set->hashes.len && set->hashes.at[at].hash == hash ? &set->hashes.at[at] : NULL;
-}
-
-static bool has_hash(const struct id_set *set, uint64_t hash)
-{
-    return find_hash(set, hash) != NULL;
-}
-
-/* Adds or replaces the entry. A set that is full is emptied instead. */
-static void put_entry(struct id_set *set, struct id_entry entry)
-{
-    const int32_t len = set->hashes.len,
-                  at = LOWER_BOUND(i, len, set->hashes.at[i].hash < entry.hash);
-
-    if (!has_hash(set, entry.hash)) {
-        if (len == ADMITTED_MAX || ARRAY_ADD(ARRAY_HEAP, &set->hashes) == NULL) {
-            set->hashes.len = 0;
-            return;
-        }
-        memmove(set->hashes.at + at + 1, set->hashes.at + at, (size_t)(len - at) * sizeof(entry));
-    }
-    set->hashes.at[at] = entry;
-}
-
-static void add_hash(struct id_set *set, uint64_t hash)
-{
-    put_entry(set, (struct id_entry){.hash = hash});
-}
-
 /* True if the id is admitted, or is a miss that is valid for the partition's current records. */
 static bool is_settled(struct subject_state *subject, uint64_t hash,
                        const struct mirror_partition *m)
@@ -227,9 +164,9 @@ static bool is_settled(struct subject_state *subject, uint64_t hash,
         subject->admitted.hashes.len = subject->missed.hashes.len = 0;
         subject->admitted_until_us = now_us + ADMITTED_US;
     }
-    const struct id_entry *miss = find_hash(&subject->missed, hash);
+    const struct id_entry *miss = id_set_find(&subject->missed, hash);
 
-    return has_hash(&subject->admitted, hash) ||
+    return id_set_has(&subject->admitted, hash) ||
            (miss != NULL && miss->asked_at >= m->seen_response);
 }
 
@@ -320,11 +257,10 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     struct mirror_schemas *s = owner;
     const struct found_id *id = &s->id;
 
-    ASSERT(s->state == SCHEMAS_COPYING);
-    s->state = SCHEMAS_IDLE;
+    ASSERT(s->copy != NULL);
     s->copy = NULL;
-    if (result == SCHEMA_COPIED && !has_hash(&id->subject->confirmed, id->hash)) {
-        add_hash(&id->subject->confirmed, id->hash);
+    if (result == SCHEMA_COPIED && !id_set_has(&id->subject->confirmed, id->hash)) {
+        id_set_add(&id->subject->confirmed, id->hash);
     }
     if (result == SCHEMA_UNANSWERED && !s->gives_up) {
         count_failure(s);
@@ -340,11 +276,11 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     const bool may_be_binary =
         (s->gives_up || s->has_url) && !missing_schema_may_collide(&id->field);
 
-    if (!has_hash(&id->subject->missed, id->hash)) {
+    if (!id_set_has(&id->subject->missed, id->hash)) {
         count_miss(s, result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && may_be_binary));
     }
-    put_entry(result == SCHEMA_UNKNOWN ? &id->subject->missed : &id->subject->admitted,
-              (struct id_entry){id->hash, s->asked_at});
+    id_set_put(result == SCHEMA_UNKNOWN ? &id->subject->missed : &id->subject->admitted,
+               (struct id_entry){id->hash, s->asked_at});
     if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &id->field)) {
         log_missing(s, id->subject->name, reason);
     }
@@ -369,127 +305,36 @@ static void start_copy(const struct mirror_fetcher *f, const struct found_id *id
                                                         .gives_up = s->gives_up,
                                                         .done = copy_ended,
                                                         .owner = s});
-    s->state = s->copy != NULL ? SCHEMAS_COPYING : SCHEMAS_IDLE;
 }
 
-/* ---- probing ---- */
-
-static void probe_ended(struct outbound_call *call, enum err e)
+static void reservation_ended(void *owner, enum schema_copy_result result, const char *reason)
 {
-    struct mirror_schemas *s = CONTAINER_OF(call, struct mirror_schemas, probe);
+    struct mirror_schemas *s = owner;
 
-    ASSERT(s->state == SCHEMAS_PROBING);
-    s->state = SCHEMAS_IDLE;
-    if (e == OK || e == ERR_UNSUPPORTED) {
-        s->source =
-            e == OK && schema_source_is_weir(&s->probe_response) ? SOURCE_WEIR : SOURCE_OTHER;
-    } else {
-        s->retry_us = s->core->now_us + RETRY_US;
-    }
-    arena_reset(&s->arena);
-}
-
-/* Uses the fetcher's connection, which is idle while its response waits. */
-static void start_probe(const struct mirror_fetcher *f)
-{
-    struct mirror_schemas *s = f->client->schemas;
-
-    s->state = SCHEMAS_PROBING;
-    s->probe = schema_source_probe(&s->probe_request, &s->probe_response);
-    s->probe.channel = f->channel;
-    s->probe.arena = &s->arena;
-    s->probe.done = probe_ended;
-    outbound_start(f->client->source, f->broker, &s->probe);
-}
-
-/* ---- plausible ids ---- */
-
-static void add_block(struct mirror_schemas *s, int32_t block)
-{
-    if (s->blocks.hashes.len < 2 * BLOCKS_MAX && !has_hash(&s->blocks, (uint64_t)block)) {
-        add_hash(&s->blocks, (uint64_t)block);
+    s->copy = NULL;
+    if (result == SCHEMA_UNANSWERED) {
+        hold(s, result, reason);
     }
 }
 
-/* `listed` is the source's JSON array of blocks, or NULL. */
-static void renew_blocks(struct mirror_schemas *s, const struct json_node *listed)
+static void source_responded(struct source_ids *source, enum source_ids_outcome outcome)
 {
-    const struct schema_store *store = image_schemas(s->core->image);
-    int32_t block = 0;
+    struct mirror_schemas *s = CONTAINER_OF(source, struct mirror_schemas, source);
 
-    s->blocks.hashes.len = 0;
-    s->blocks_asked_at = listed != NULL ? s->asked_at : 0;
-    s->blocks_until_us = listed != NULL ? 0 : s->core->now_us + BLOCKS_US;
-    for (size_t i = 0; listed != NULL && i < (size_t)listed->count; i++) {
-        if (registry_json_number(&listed->items[i], 0, &block)) {
-            add_block(s, block);
-        }
-    }
-    for (int32_t i = 0; i < schema_store_schema_count(store); i++) {
-        add_block(s, schema_store_schema_at(store, i).id / SCHEMA_BLOCK_IDS);
-    }
-}
-
-/* A source of an older release has no such list. */
-static void listing_ended(struct outbound_call *call, enum err e)
-{
-    struct mirror_schemas *s = CONTAINER_OF(call, struct mirror_schemas, probe);
-    struct registry_call reply = {.status = s->list_response.status, .text = s->list_response.body};
-
-    ASSERT(s->state == SCHEMAS_LISTING);
-    s->state = SCHEMAS_IDLE;
-    if (e == OK && reply.status >= REGISTRY_SERVER_ERROR) {
+    if (outcome == SOURCE_IDS_LISTED) {
+        s->failing_us = 0;
+    } else if (outcome == SOURCE_IDS_REGISTRY_FAILED) {
         count_failure(s);
-    } else if (e == OK || e == ERR_UNSUPPORTED) {
-        const bool is_list = e == OK && reply.status == REGISTRY_OK &&
-                             registry_parse_reply(&s->arena, &reply) == OK &&
-                             reply.json->kind == JSON_KIND_ARRAY;
-
-        s->failing_us = is_list ? 0 : s->failing_us;
-        renew_blocks(s, is_list ? reply.json : NULL);
     } else {
         s->retry_us = s->core->now_us + RETRY_US;
     }
-    arena_reset(&s->arena);
-}
-
-static void start_listing(const struct mirror_fetcher *f)
-{
-    struct mirror_schemas *s = f->client->schemas;
-
-    if (s->core->now_us < s->next_listing_us) {
-        return;
-    }
-    s->state = SCHEMAS_LISTING;
-    s->asked_at = f->client->mirrors->responses;
-    s->began_us = s->core->now_us;
-    s->next_listing_us = s->began_us + LISTING_INTERVAL_US;
-    s->list_request = (struct registry_request_request){
-        .method = BYTES("GET"),
-        .target = arena_format(&s->arena, "/weir/id-blocks?limit=%d", BLOCKS_MAX),
-        .body = BYTES("")};
-    s->probe = (struct outbound_call){.api = API_REGISTRY_REQUEST,
-                                      .channel = f->channel,
-                                      .in = &s->list_request,
-                                      .out = &s->list_response,
-                                      .arena = &s->arena,
-                                      .done = listing_ended};
-    outbound_start(f->client->source, f->broker, &s->probe);
-}
-
-static bool is_plausible(const struct mirror_schemas *s, const struct wire_field *field)
-{
-    const uint64_t block = (uint64_t)field->id / SCHEMA_BLOCK_IDS;
-
-    return !field->has_guid &&
-           (block == 0 || has_hash(&s->blocks, block) || has_hash(&s->blocks, block - 1));
 }
 
 /* ---- scanning ---- */
 
 static bool is_busy(const struct mirror_schemas *s)
 {
-    return s->state != SCHEMAS_IDLE || s->core->now_us < s->retry_us;
+    return s->copy != NULL || s->source.state != SOURCE_IDS_IDLE || s->core->now_us < s->retry_us;
 }
 
 static struct found_id look_up(const struct scan *scan, bool is_key, const struct wire_field *field,
@@ -509,10 +354,36 @@ static struct found_id look_up(const struct scan *scan, bool is_key, const struc
     id.is_own = id.resolves && is_registered(c, id.subject->name, field);
     id.is_listed =
         missing_schema_is_listed(image_schemas(c->image), bytes_of(id.subject->name), field);
-    const bool is_explained = id.is_own || scan->link->registry_url.len > 0 || may_be_number;
+    const bool is_explained = id.is_own || may_be_number;
 
     id.is_suspect = id.resolves && !id.is_unique && (!is_explained || id.is_listed);
     return id;
+}
+
+/* Decides about an id whose meaning on the source stays unknown. Returns what mirror_schemas_await() does. */
+static enum err pass_unknown(struct scan *scan, struct subject_state *subject, uint64_t hash)
+{
+    struct mirror_schemas *s = scan->mirror->client->schemas;
+
+    if (scan->may_pass_unknown ||
+        schema_reservation_of_link(s->core->image, scan->link) != SCHEMA_IDS_FREE) {
+        scan->may_pass_unknown = true;
+        return OK;
+    }
+    if (hash == subject->held_hash && s->core->now_us < subject->held_until_us) {
+        return fail(ERR_USAGE, "%s", subject->held_reason);
+    }
+    if (scan->may_ask && !is_busy(s)) {
+        s->id = (struct found_id){.subject = subject, .hash = hash};
+        s->copy =
+            schema_copy_start(&(struct schema_copy_options){.core = s->core,
+                                                            .link_id = scan->link->link_id,
+                                                            .subject = bytes_of(subject->name),
+                                                            .only_reserves = true,
+                                                            .done = reservation_ended,
+                                                            .owner = s});
+    }
+    return ERR_LIMIT;
 }
 
 /* Decides about an id that is not admitted yet. Returns what mirror_schemas_await() does. */
@@ -523,13 +394,13 @@ static enum err check_id(struct scan *scan, struct found_id id)
     struct subject_state *subject = id.subject;
     const bool has_url = scan->link->registry_url.len > 0;
 
-    if (id.resolves && !id.is_listed && has_hash(&subject->confirmed, id.hash)) {
-        add_hash(&subject->admitted, id.hash);
+    if (id.resolves && !id.is_listed && id_set_has(&subject->confirmed, id.hash)) {
+        id_set_add(&subject->admitted, id.hash);
         return OK;
     }
-    if (!has_url && s->source == SOURCE_OTHER) {
+    if (!has_url && s->source.kind == SOURCE_OTHER) {
         return !id.is_suspect
-                   ? OK
+                   ? pass_unknown(scan, subject, id.hash)
                    : fail(ERR_USAGE,
                           "Schema id %d may mean another schema here. Alter the link with "
                           "--source-registry to compare them, or with --skip schemas to "
@@ -541,26 +412,28 @@ static enum err check_id(struct scan *scan, struct found_id id)
     }
     const bool may_ignore =
         !id.resolves && !id.field.is_in_header &&
-        (s->core->now_us < subject->ignored_until_us || has_hash(&subject->missed, id.hash));
+        (s->core->now_us < subject->ignored_until_us || id_set_has(&subject->missed, id.hash));
 
-    if (may_ignore && (has_url || s->core->now_us < s->suspended_until_us) &&
-        s->core->now_us >= s->blocks_until_us) {
-        renew_blocks(s, NULL); /* the step `schemas` copies all of a named registry */
+    if (may_ignore && (has_url || s->core->now_us < s->suspended_until_us)) {
+        source_ids_guess(&s->source); /* the step `schemas` copies all of a named registry */
     }
-    const bool has_blocks =
-        s->core->now_us < s->blocks_until_us || s->blocks_asked_at >= m->seen_response;
+    const bool has_blocks = source_ids_are_current(&s->source, m);
 
-    if ((may_ignore && has_blocks && !is_plausible(s, &id.field)) || (id.is_own && id.is_unique)) {
+    if (may_ignore && has_blocks && !source_ids_may_have(&s->source, &id.field)) {
+        return pass_unknown(scan, subject, id.hash);
+    }
+    if (id.is_own && id.is_unique) {
         return OK;
     }
     if (!scan->may_ask || is_busy(s)) {
         return ERR_LIMIT;
     }
-    if (!has_url && s->source == SOURCE_UNKNOWN) {
-        start_probe(m->fetcher);
+    if (!has_url && s->source.kind == SOURCE_UNKNOWN) {
+        source_ids_probe(&s->source, m->fetcher);
     } else if (may_ignore && !has_blocks) {
         scan->makes_progress = true;
-        start_listing(m->fetcher);
+        s->began_us = s->core->now_us;
+        source_ids_list(&s->source, m->fetcher);
     } else {
         scan->makes_progress = s->failing_us == 0 && id.hash != subject->held_hash;
         start_copy(m->fetcher, &id, has_url);
@@ -585,8 +458,11 @@ static enum err check_field(struct scan *scan, bool is_key, const struct wire_fi
         return ERR_LIMIT;
     }
     side->passed = hash; /* if the id does not pass, the scan ends anyway */
-    return is_settled(side->subject, hash, m) ? OK
-                                              : check_id(scan, look_up(scan, is_key, field, hash));
+    if (!is_settled(side->subject, hash, m)) {
+        return check_id(scan, look_up(scan, is_key, field, hash));
+    }
+    return id_set_has(&side->subject->admitted, hash) ? OK
+                                                      : pass_unknown(scan, side->subject, hash);
 }
 
 static void visit(struct batch_copy_visitor *visitor, const struct record *record)
@@ -647,7 +523,7 @@ enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition 
     if (s != NULL && at->awaits_schema && is_busy(s)) {
         return ERR_LIMIT;
     }
-    if (s != NULL && s->state != SCHEMAS_COPYING &&
+    if (s != NULL && s->copy == NULL &&
         s->subjects.len > SUBJECTS_PER_PARTITION_MAX * f->client->partitions.len) {
         forget_subjects(s);
     }
@@ -684,10 +560,8 @@ void mirror_schemas_free(struct mirror_schemas *s)
 {
     if (s != NULL) {
         schema_copy_cancel(s->copy);
-        outbound_cancel(&s->probe);
-        arena_deinit(&s->arena);
+        source_ids_deinit(&s->source);
         forget_subjects(s);
-        mem_free(s->blocks.hashes.at);
         map_deinit(&s->subjects);
         mem_free(s);
     }

@@ -4,6 +4,7 @@
  */
 #include "broker/links/missing_schemas.h"
 
+#include "broker/image/schema_reservation.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/schema_copy.h"
 
@@ -84,10 +85,14 @@ struct bytes missing_schema_topic(struct bytes subject)
 enum err missing_schemas_check_id(const struct image *image, const struct link_record *link,
                                   int32_t id)
 {
-    return id <= 0
-               ? OK
-               : schema_missing_check_id(image, image_schemas(image), link,
-                                         (struct stored_version){.subject = BYTES(""), .id = id});
+    const struct stored_version version = {.subject = BYTES(""), .id = id};
+
+    if (id <= 0) {
+        return OK;
+    }
+    TRY(schema_missing_check_id(image, image_schemas(image), link, version));
+    return schema_reservation_check(image, image_schemas(image),
+                                    (struct schema_supplier){.link = link}, version);
 }
 
 /* ---- trying again ---- */

@@ -26,7 +26,8 @@ bool missing_schema_may_collide(const struct wire_field *field);
 /* Returns TOPIC, or an empty name for any other kind of subject. */
 struct bytes missing_schema_topic(struct bytes subject);
 
-/* schema_missing_check_id() for an id in the default context. A controller of an older release does not make that check itself. */
+/* schema_missing_check_id() and schema_reservation_check() for an id in the default context. A controller of an older release does
+ * not make these checks itself. */
 enum err missing_schemas_check_id(const struct image *image, const struct link_record *link,
                                   int32_t id);
 /* Fails the step with the message for SCHEMA_CONFLICT. */

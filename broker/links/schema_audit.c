@@ -4,7 +4,9 @@
  */
 #include "broker/links/schema_audit.h"
 
+#include "broker/image/schema_reservation.h"
 #include "broker/links/missing_schemas.h"
+#include "broker/links/registry_job.h"
 #include "broker/links/schema_copy.h"
 #include "protocol/registry/client/registry_call.h"
 #include "protocol/registry/schema_id_range.h"
@@ -55,6 +57,25 @@ static bool may_differ(const struct step_context *context, const struct registry
            (v->link_count > 0 || !bytes_equal(here.text, v->text));
 }
 
+static bool may_lack_schemas(const struct step_context *context)
+{
+    return schema_reservation_of_link(context->image, context->link) != SCHEMA_IDS_FREE &&
+           link_is_only_schema_source(context->image, context->link);
+}
+
+/* A subject that names no topic is not copied, because it may be unrelated to the mirrors and clash with one of this cluster. */
+static bool is_lacking(const struct step_context *context, const struct registry_version *v,
+                       const struct schema_copy_options *o)
+{
+    const struct schema_store *store = image_schemas(context->image);
+    struct stored_schema here;
+
+    return missing_schema_topic(o->subject).len > 0 &&
+           !missing_schema_is_listed(store, o->subject, &o->field) &&
+           !schema_store_schema(store, schema_subject_context(v->subject), v->id, &here) &&
+           may_lack_schemas(context);
+}
+
 /* Each round handles at least one version, however slow the source is. */
 static bool ends_for_now(struct schema_audit *a)
 {
@@ -84,7 +105,8 @@ void schema_audit_start(struct schema_audit *a, struct schema_audit_progress *pr
     a->until_us = context->is_final ? UINT64_MAX : context->core->now_us + ROUND_US_MAX;
     if (context->is_dry_run || context->topic_count == 0 ||
         context->core->now_us < a->progress->due_us ||
-        schema_store_schema_count(image_schemas(context->image)) == 0) {
+        (schema_store_schema_count(image_schemas(context->image)) == 0 &&
+         !may_lack_schemas(context))) {
         done(&a->step.task);
     } else {
         step_call_source(&a->step.task, OUTBOUND_ANY_BROKER,
@@ -176,7 +198,7 @@ static void compare_next(struct schema_audit *a)
         }
         options.subject = listed_subject(a);
         options.field.id = v->id;
-        if (may_differ(context, v, &options)) {
+        if (may_differ(context, v, &options) || is_lacking(context, v, &options)) {
             break;
         }
     }

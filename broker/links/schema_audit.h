@@ -2,6 +2,7 @@
  *
  * Records may have arrived unchecked: under an older release, or while the step `schemas` was skipped. A conflict is listed
  * (missing_schemas.h), so it is still known when the source is lost. A link that names a registry has registry_job.h instead.
+ * If records may have arrived without their schemas, the audit also copies the missing versions of the mirrors' subjects.
  * OWNER: the core of the step.
  */
 #pragma once

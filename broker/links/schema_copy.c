@@ -11,6 +11,7 @@
 #include "broker/image/features.h"
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_missing.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/missing_schemas.h"
 #include "broker/links/registry_job.h"
@@ -173,7 +174,7 @@ static void finish(struct schema_copy *c, enum schema_copy_result result, const 
         .target = registry_target(c->task.arena, "/config/",
                                   missing_schema_scope(scope, o->subject, &o->field),
                                   result == SCHEMA_REFUSED ? "?weirUnlessTaken=true" : ""),
-        .body = is_listed ? BYTES("") : BYTES("{\"normalize\":false}")};
+        .body = is_listed ? BYTES("") : SCHEMA_MARK_CONFIG};
 
     if (result == SCHEMA_REFUSED && is_missing && !is_listed && !changes &&
         missing_schema_may_collide(&o->field)) {
@@ -188,6 +189,22 @@ static void finish(struct schema_copy *c, enum schema_copy_result result, const 
     } else {
         report(c);
     }
+}
+
+static void reserve_ids(struct schema_copy *c, const struct link_record *link)
+{
+    struct schema_name_room holder, scope;
+    const struct registry_write_request in = {
+        .method = BYTES("PUT"),
+        .target = registry_target(c->task.arena, "/config/",
+                                  schema_reservation_scope(&scope, SCHEMA_RESERVED_PREFIX,
+                                                           schema_holder_of_link(&holder, link)),
+                                  ""),
+        .body = SCHEMA_MARK_CONFIG};
+
+    c->result = SCHEMA_REFUSED;
+    c->state = COPY_UPDATING_LIST;
+    start_write(c, NULL, in, list_updated);
 }
 
 /* Ends a copy that cannot be made. The result depends on the schema that a consumer would get for the id here. */
@@ -376,9 +393,14 @@ static void read_version(struct schema_copy *c, struct bytes subject, int32_t ve
 static void begin(struct task *t)
 {
     struct schema_copy *c = CONTAINER_OF(t, struct schema_copy, task);
+    const struct link_record *link = image_link_by_id(t->core->image, c->options.link_id);
 
     ASSERT(c->state == COPY_STARTING);
-    if (c->options.gives_up) {
+    if (link == NULL) {
+        finish(c, SCHEMA_UNANSWERED, "the link was deleted");
+    } else if (c->options.only_reserves) {
+        reserve_ids(c, link);
+    } else if (c->options.gives_up) {
         refuse(c, "a registry does not respond");
     } else if (c->options.field.has_guid) {
         read_guid(c, "", COPY_CHECKING_GUID);

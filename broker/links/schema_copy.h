@@ -26,6 +26,8 @@ struct schema_copy_options {
     struct bytes subject;    /* TOPIC-key or TOPIC-value, which selects the context; copied */
     struct wire_field field; /* only its id or GUID is read */
     bool gives_up;           /* ask no registry, and end as after a refusal */
+    /* Only reserve the free ids for the link's source (broker/image/schema_reservation.h). SCHEMA_UNANSWERED means that this failed. */
+    bool only_reserves;
     /* Called once, never inside schema_copy_start(). The copy is freed after it returns. */
     void (*done)(void *owner, enum schema_copy_result result, const char *reason);
     void *owner;

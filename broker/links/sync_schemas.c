@@ -2,7 +2,7 @@
  *
  * PLAN   If the link names a registry, a job reads it and plans the writes (registry_job.h). That can take minutes, so the job outlives the
  *        step, and a later round makes the writes. Until then the step repeats its last outcome. A promotion and a dry run wait for the job.
- * AUDIT  Without a named registry, the step only looks for conflicting ids (schema_audit.h).
+ * AUDIT  Without a named registry, the step looks for conflicting and missing ids (schema_audit.h).
  * RETRY  In both cases it ends with the schemas that records lack (missing_schemas.h).
  *
  * The writes are marked as copied instead of switching the registry to IMPORT mode, which a crash would leave on.
@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "broker/image/schema_missing.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/links/missing_schemas.h"
 #include "broker/links/registry_job.h"
 #include "broker/links/schema_audit.h"
@@ -299,8 +300,19 @@ static void repeat_outcome(struct task *t)
 static void audited(struct task *t)
 {
     struct schema_sync *s = context_of(t)->state;
+    struct step_context *context = context_of(t);
+    struct schema_name_room room;
+    const struct bytes holder = schema_holder_of_link(&room, context->link);
 
     ASSERT(s->state == SCHEMAS_AUDITING);
+    if (!context->is_dry_run &&
+        schema_reservation_of_link(context->image, context->link) == SCHEMA_IDS_RESERVED) {
+        step_note(context,
+                  "Mirrored records may use schemas that are missing or differ here. Add "
+                  "--source-registry to copy and compare all schemas. If all are correct, "
+                  "run: " SCHEMA_RELEASE_COMMAND "%.*s",
+                  BYTES_ARG(holder));
+    }
     task_fail(&s->step.task, "%s", t->failure);
     retry_missing(s);
 }

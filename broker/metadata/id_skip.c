@@ -4,7 +4,9 @@
  */
 #include "broker/metadata/id_skip.h"
 
+#include "broker/core/node.h"
 #include "broker/image/schema_ids.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/metadata/schema_records.h"
@@ -17,6 +19,61 @@ int64_t producer_id_after_skip(struct env *env, int64_t next_producer_id)
     return next_producer_id + PRODUCER_ID_GAP + (int64_t)(env_random(env) % PRODUCER_ID_SPREAD);
 }
 
+/* The change that sets one of a holder's two marks, or removes it if `value` is null. */
+static struct schema_change mark(struct schema_name_room *room, const char *prefix,
+                                 struct bytes holder, struct bytes value)
+{
+    return (struct schema_change){
+        SCHEMA_SETTING_PUT,
+        .setting = {SCHEMA_SETTING_CONFIG, schema_reservation_scope(room, prefix, holder), value}};
+}
+
+/* The holder for schemas that this cluster has lost. A linked cluster gets its low ids from the source, which may supply them again. */
+static struct bytes holder_of_lost(struct schema_name_room *room, const struct image *image)
+{
+    return image_record_count(image, RECORDS_LINK) > 0
+               ? schema_holder_of_link(room, image_record_at(image, RECORDS_LINK, 0))
+               : SCHEMA_HOLDER_SELF;
+}
+
+static void put_mark(struct metadata *m, const char *prefix, struct bytes holder,
+                     struct bytes value)
+{
+    struct schema_name_room room;
+    const struct schema_change change = mark(&room, prefix, holder, value);
+
+    if (image_allows(metadata_draft(m), FEATURE_LEVEL_2)) {
+        metadata_put_schema_change(m, &change);
+    }
+}
+
+void metadata_reserve_schema_ids(struct metadata *m, struct bytes holder)
+{
+    put_mark(m, SCHEMA_RESERVED_PREFIX, holder, SCHEMA_MARK_CONFIG);
+    put_mark(m, SCHEMA_RELEASED_PREFIX, holder, BYTES_NULL);
+}
+
+void metadata_store_old_reservations(struct metadata *m)
+{
+    const struct image *image = metadata_draft(m);
+    struct schema_name_room room;
+
+    if (image_allows(image, FEATURE_LEVEL_5)) {
+        return;
+    }
+    for (int32_t i = 0; i < image_record_count(image, RECORDS_LINK); i++) {
+        const struct link_record *link = image_record_at(image, RECORDS_LINK, i);
+
+        if (schema_link_is_unchecked(link)) {
+            put_mark(m, SCHEMA_RESERVED_PREFIX, schema_holder_of_link(&room, link),
+                     SCHEMA_MARK_CONFIG);
+        }
+    }
+    if (m->core->node->quorum_term > 0) { /* the quorum was rebuilt */
+        put_mark(m, SCHEMA_RESERVED_PREFIX, holder_of_lost(&room, image), SCHEMA_MARK_CONFIG);
+    }
+}
+
 static bool must_leave_range(const struct image *image, struct schema_change *out)
 {
     return image_allows(image, FEATURE_LEVEL_2) &&
@@ -25,8 +82,16 @@ static bool must_leave_range(const struct image *image, struct schema_change *ou
 
 void schema_ids_leave_range_in(struct image_edit *edit)
 {
+    struct schema_name_room name, scope;
+    const struct bytes holder = holder_of_lost(&name, image_edit_image(edit));
     struct schema_change change;
 
+    if (image_allows(image_edit_image(edit), FEATURE_LEVEL_2)) {
+        change = mark(&scope, SCHEMA_RESERVED_PREFIX, holder, SCHEMA_MARK_CONFIG);
+        image_edit_schemas(edit, &change);
+        change = mark(&scope, SCHEMA_RELEASED_PREFIX, holder, BYTES_NULL);
+        image_edit_schemas(edit, &change);
+    }
     if (must_leave_range(image_edit_image(edit), &change)) {
         image_edit_schemas(edit, &change);
     }
@@ -43,6 +108,12 @@ void metadata_skip_schema_ids(struct metadata *m)
 
 void metadata_skip_ids(struct metadata *m)
 {
+    struct schema_name_room room;
+
+    /* Only the object store can bring back records that are newer than a backup's schemas. */
+    if (image_record_count(metadata_draft(m), RECORDS_REMOTE_FOLDER) > 0) {
+        metadata_reserve_schema_ids(m, holder_of_lost(&room, metadata_draft(m)));
+    }
     metadata_skip_schema_ids(m);
     metadata_put_producer_id_floor(m,
                                    producer_id_after_skip(m->core->env, m->producer_id_block_end));

@@ -12,13 +12,19 @@
  * no lower ids. */
 #define PRODUCER_ID_RANDOM_MIN (INT64_C(1) << 32)
 
-/* Makes schema ids and producer ids continue far ahead. Call it if the cluster's state may be old or a copy. */
+/* Makes schema ids and producer ids continue far ahead, and reserves the skipped schema ids.
+ * Call it if the cluster's state may be old or a copy. */
 void metadata_skip_ids(struct metadata *m);
-/* Like metadata_skip_ids(), but only for schema ids. */
+/* Like metadata_skip_ids(), but only for schema ids, and without a reservation. */
 void metadata_skip_schema_ids(struct metadata *m);
 /* Makes schema ids come from a range of this cluster's own, unless they already do. Call it when the cluster gets another cluster's
  * records. */
 void metadata_require_schema_range(struct metadata *m);
+
+/* Reserves the free schema ids for a holder (broker/image/schema_reservation.h), even if the user has released them before. */
+void metadata_reserve_schema_ids(struct metadata *m, struct bytes holder);
+/* Below feature level 5, stores the reservations that an older release has not made. Call it before the level rises or a link changes. */
+void metadata_store_old_reservations(struct metadata *m);
 
 /* The two parts of metadata_skip_ids(), for metadata that is rewritten as a snapshot. */
 void schema_ids_leave_range_in(struct image_edit *edit);

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/features.h"
+#include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
 
@@ -72,6 +73,7 @@ static void decide(struct metadata *m, struct metadata_change *change)
     if (is_due(m)) {
         int16_t level = MAX(image_feature_level(m->draft), supported_by_all(m->core, m->draft));
 
+        metadata_store_old_reservations(m);
         metadata_write_feature(&m->writer, WEIR_FEATURE_LEVEL, level);
     }
 }

@@ -8,6 +8,7 @@
 #include "broker/image/image_records.h"
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_missing.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/metadata/metadata_encode.h"
 #include "broker/metadata/metadata_state.h"
 #include "broker/restore/version_clash.h"
@@ -33,6 +34,16 @@ static bool is_id_cursor(const struct message_info *type, const void *record)
 {
     return type == &schema_context_record_message &&
            bytes_equal(((const struct schema_context_record *)record)->name, SCHEMA_IDS_CURSOR);
+}
+
+/* A restore makes its own reservation, which covers those of the old cluster. */
+static bool is_reservation(const struct message_info *type, const void *record)
+{
+    const struct schema_setting_record *x = record;
+
+    return type == &schema_setting_record_message &&
+           (bytes_starts_with(x->scope, BYTES(SCHEMA_RESERVED_PREFIX)) ||
+            bytes_starts_with(x->scope, BYTES(SCHEMA_RELEASED_PREFIX)));
 }
 
 /* ---- writing ---- */
@@ -63,7 +74,7 @@ static void add_record(struct snapshot_output *out, const struct message_info *t
 {
     struct buf *b = CONTAINER_OF(out, struct backup_output, output)->bytes;
 
-    if (out->err != OK || is_id_cursor(type, record) ||
+    if (out->err != OK || is_id_cursor(type, record) || is_reservation(type, record) ||
         (type == &config_record_message &&
          ((const struct config_record *)record)->resource_type != RESOURCE_GROUP)) {
         return;
@@ -235,6 +246,7 @@ enum err backup_record_check_id(const struct image *image, struct bytes cluster,
     if (version.id <= 0) {
         return OK;
     }
-    TRY(schema_missing_check_reservations(image_schemas(image), cluster, version));
+    TRY(schema_reservation_check(image, image_schemas(image),
+                                 (struct schema_supplier){.snapshot = cluster}, version));
     return schema_missing_check_id(image, image_schemas(image), NULL, version);
 }

@@ -3,8 +3,8 @@
 
 #include "base/bytes.h"
 
-/* See broker/image/schema_missing.h. */
-#define SCHEMA_RESERVATION_PREFIX "weir-reserved-ids/"
+/* Stands for the cluster of a restored topic that no heartbeat names. See broker/image/schema_reservation.h. */
+#define SCHEMA_HOLDER_UNKNOWN BYTES("unknown")
 
 enum {
     SCHEMA_RANGES_START = 100 * 1000 * 1000,

@@ -48,6 +48,14 @@ def an_id_that_means_another_schema_holds_its_records():
                 until(lambda: retry(target.at, "consume", "pay", "-e"), "the record")
 
 
+def a_local_id_that_the_named_registry_lacks_holds_its_records():
+    with with_registry(Node()) as source, Node(FAST) as target:
+        weir(source.at, "topic", "create", "pay", "-p", "1")
+        weir(source.at, "produce", "pay", stdin=add(target, "stock-value", "items").to_bytes(5, "big") + b"\2\n")
+        weir(target.at, "link", "create", "dr", "--source", source.at, "--source-registry", source.registry_url)
+        says(target, "id 1 may mean another schema here", "link", "status", "dr")
+
+
 def the_named_registry_is_read_and_not_the_built_in_one():
     with Node() as source, with_registry(Node()) as other, Node("weir.link.sync.interval.ms=600000") as target:
         add(source, "pay-value", "items")
@@ -150,6 +158,23 @@ def appending_refuses_a_schema_that_is_missing_or_differs():
         pathlib.Path(f"{saved}.schemas").unlink()
         assert "cannot be compared" in weir(live.at, *append, expect=REFUSED)[1]
         weir(live.at, *append, "--accept-schema-conflicts")
+        weir(live.at, "topic", "alter", "pay", "-c", "cleanup.policy=compact")
+        assert "newer values" in weir(live.at, *append, expect=REFUSED)[1]
+        weir(live.at, *append, "--accept-schema-conflicts", "--force")
+        assert "not committed" in weir(live.at, *append[:-1], str(saved.rename(saved.with_suffix(".unfinished"))), expect=REFUSED)[1]
+
+
+def appending_refuses_an_id_whose_schema_the_old_primary_may_have_lost():
+    with Node() as old, Node(FAST) as live, tempfile.TemporaryDirectory() as folder:
+        weir(old.at, "topic", "create", "pay", "-p", "1")
+        retry(old.at, "schema", "config", "weir-reserved-ids/lost", "--compatibility", "none")
+        retry(live.at, "link", "create", "dr", "--source", old.at)
+        weir(live.at, "link", "status", "dr", "--wait", "60s")
+        weir(live.at, "link", "failover", "dr", "--yes")
+        weir(old.at, "produce", "pay", stdin=b"\0\0\0\0\1\2\n")
+        retry(old.at, "link", "reverse", "dr", "--source", live.at, "--save-to", folder, "--yes")
+        [saved] = pathlib.Path(folder).glob("pay/*.jsonl")
+        assert "is missing here" in weir(live.at, "link", "append", "pay", str(saved), expect=REFUSED)[1]
 
 
 def a_new_schema_among_binary_data_arrives_with_its_record():
@@ -173,10 +198,12 @@ def a_new_schema_among_binary_data_arrives_with_its_record():
 if __name__ == "__main__":
     tests = Tests()
     tests.test(an_id_that_means_another_schema_holds_its_records)
+    tests.test(a_local_id_that_the_named_registry_lacks_holds_its_records)
     tests.test(the_named_registry_is_read_and_not_the_built_in_one)
     tests.test(a_schema_that_the_link_may_not_read_is_reported_and_copied_later)
     tests.test(many_schemas_of_a_slow_registry_are_copied_without_pauses)
     tests.test(the_ids_of_a_second_source_are_compared_but_not_copied)
     tests.test(appending_refuses_a_schema_that_is_missing_or_differs)
     tests.test(a_new_schema_among_binary_data_arrives_with_its_record)
+    tests.test(appending_refuses_an_id_whose_schema_the_old_primary_may_have_lost)
     tests.end()

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import pathlib
+import re
 import signal
 import tempfile
 
@@ -94,15 +95,13 @@ def a_restore_is_refused_if_records_use_one_of_its_ids():
             weir(new.at, "remote", "restore", "--all", "--force")
 
 
-def a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema():
+def a_restore_is_refused_if_the_snapshot_lacks_a_local_id():
     with directory() as (store, settings):
         with Node(*settings) as old:
             weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
             archive(old.at, "orders", "a")
             add(old.at, "same", record("Same"))
-            for number in 1, 2:
-                weir(old.at, "schema", "config", f"weir-missing-schema/orders-value/{number}", "--compatibility", "none")
-            await_snapshots(store, b"orders-value/2")
+            await_snapshots(store, b"Same")
         for subject in "stock-value", ":.team:orders-value":
             with Node(*settings) as new:
                 add(new.at, "same", record("Same"))
@@ -116,10 +115,10 @@ def a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema():
 
 def is_import_refused(at, export):
     done = attempt(at, "schema", "import", "-", stdin=export)
-    return done.returncode != 0 and "restored records may use id" in done.stdout + done.stderr
+    return done.returncode != 0 and "stored records may use id" in done.stdout + done.stderr
 
 
-def ids_are_reserved_until_their_schemas_are_restored():
+def ids_stay_reserved_until_they_are_released():
     with directory() as (store, settings):
         with Node(*settings) as old:
             weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
@@ -131,14 +130,17 @@ def ids_are_reserved_until_their_schemas_are_restored():
             weir(other.at, "topic", "create", "stock", "-p", "1")
             weir(other.at, "produce", "stock", "--value-schema", str(add(other.at, "stock-value", record("Stock"))), '{"f":1}')
             retry(new.at, "link", "create", "dr", "--source", other.at)
-            until(lambda: "weir-reserved-ids/" in attempt(new.at, "link", "status", "dr").stdout, "the link's refusal")
+            release = until(lambda: re.search(r"weir-released-ids/\S+", attempt(new.at, "link", "status", "dr").stdout), "the link's refusal")[0]
             assert rows(new.at, "schema", "list") == []
             weir(new.at, "link", "alter", "dr", "--skip", "schemas")
             weir(new.at, "remote", "restore", "--all", "--force")
-            weir(new.at, "schema", "import", "-", stdin=EARLIER.replace('"id":1', '"id":2'))
+            late = EARLIER.replace('"id":1', '"id":2')
+            assert is_import_refused(new.at, late)
+            weir(new.at, "schema", "config", "--compatibility", "none", release)
+            weir(new.at, "schema", "import", "-", stdin=late)
 
 
-def a_missing_id_is_reserved_until_its_topic_is_restored():
+def ids_are_reserved_before_a_topic_is_restored():
     with directory() as (store, settings):
         with Node(*settings) as old:
             weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
@@ -180,6 +182,7 @@ def a_rebuilt_quorum_leaves_the_old_range():
         nodes[3].begin().wait()
         retry(nodes.at(3), "schema", "list")
         assert add(nodes.at(3), "orders-value", record("Next")) > lost + FAR
+        assert is_import_refused(nodes.at(3), EARLIER.replace('"id":1', '"id":2').replace("first", "second"))
         weir(nodes.at(3), "schema", "import", "-", stdin=saved)
         assert "Lost" in retry(nodes.at(3), "schema", "get", "orders-value", "1")
         assert "Next" in retry(nodes.at(3), "schema", "get", "orders-value")
@@ -205,9 +208,9 @@ if __name__ == "__main__":
     tests.test(a_topic_is_restored_and_used_before_its_schemas)
     tests.test(a_restore_is_refused_if_an_id_means_another_schema)
     tests.test(a_restore_is_refused_if_records_use_one_of_its_ids)
-    tests.test(a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema)
-    tests.test(ids_are_reserved_until_their_schemas_are_restored)
-    tests.test(a_missing_id_is_reserved_until_its_topic_is_restored)
+    tests.test(a_restore_is_refused_if_the_snapshot_lacks_a_local_id)
+    tests.test(ids_stay_reserved_until_they_are_released)
+    tests.test(ids_are_reserved_before_a_topic_is_restored)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
     tests.test(an_import_needs_force_for_an_id_that_records_use)

@@ -578,3 +578,76 @@ TEST(link_schemas_race_with_a_restore_is_decided_on_the_controller)
     buf_deinit(&records);
     link_stage_free(&s);
 }
+
+static bool step_warns(struct trio *t)
+{
+    const struct describe_links_response_steps steps = link_describe(t).steps;
+
+    return steps.len > 0 && steps.at[steps.len - 1].notes.len > 0 &&
+           text_has(steps.at[steps.len - 1].notes.at[0], "schemas that are missing");
+}
+
+static void delete_link(struct trio *t)
+{
+    struct delete_link_response deleted;
+
+    link_call(t, NULL, API_DELETE_LINK,
+              &(struct delete_link_request){.name = LINK, .fail_over = true}, &deleted);
+    CHECK_EQ(deleted.error_code, KAFKA_NONE);
+}
+
+TEST(link_schemas_reserve_the_free_ids_before_an_unknown_one_passes)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link_stage_start(&s, arena, 1, NULL);
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    CHECK_STR_EQ(rest(t, "GET", "/weir/reserved", ""), "{}");
+    copy_id(&s, 1);
+    CHECK(!copy_from_other_source(t, "stock-value"));
+    AWAIT(t, step_warns(t));
+    delete_link(t);
+    CHECK(!copy_from_other_source(t, "stock-value"));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_hold_an_unknown_id_that_cannot_be_reserved)
+{
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, PAIRS("weir.registry.max.bytes", "1"));
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    (void)produce_id(&s.source, 1);
+    await_hold(&s.target, "registry is full");
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_that_a_mirror_has_passed_over_are_copied_before_a_promotion)
+{
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, NULL);
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    copy_id(&s, 1);
+    stage_run_ms(&s.target, 10000);
+    CHECK_EQ(add(&s.source, "jobs-value", SCHEMA("~int~")), 1);
+    CHECK_EQ(link_act(&s.target, "promote", NULL), KAFKA_NONE);
+    AWAIT(&s.target, link_describe(&s.target).ended);
+    CHECK(resolves(&s.target, 1, "int"));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_are_reserved_for_a_link_that_an_older_release_may_have_run)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link_stage_start(&s, arena, 1, PAIRS("weir.feature.level.max", "4"));
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    CHECK(!copy_from_other_source(t, "stock-value"));
+    AWAIT(t, step_warns(t));
+    delete_link(t);
+    CHECK(!copy_from_other_source(t, "stock-value"));
+    link_stage_free(&s);
+}

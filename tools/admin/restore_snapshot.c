@@ -9,8 +9,6 @@
 #include "schema/remote_snapshots.h"
 #include "tools/admin/remote_topics.h"
 #include "tools/admin/share_group.h"
-#include "tools/registry/registry_address.h"
-#include "tools/registry/registry_client.h"
 
 #include <stdlib.h>
 
@@ -55,15 +53,15 @@ schemas_of(const struct restore_remote_snapshot_response *response)
 
 static int refuse_taken_id(struct cli *c, int32_t id)
 {
-    return cli_fail(
-        c, CLI_REFUSED,
-        "no topic was restored: the old cluster had records with schema id %d but lacked that "
-        "schema, so they would be decoded with this cluster's\n  restore into a cluster without "
-        "that id; if it is the right schema, add --accept-schema-conflicts",
-        id);
+    return cli_fail(c, CLI_REFUSED,
+                    "no topic was restored: schema id %d exists here but not in the old cluster's "
+                    "snapshot, so restored records with that id could be decoded with the wrong "
+                    "schema\n  restore into a cluster without its own schemas; if the records use "
+                    "no other schema under these ids, add --accept-schema-conflicts",
+                    id);
 }
 
-static int check_schemas(struct cli *c, struct bytes cluster, bool *leaves_ids_free)
+int restore_check_schemas(struct cli *c, struct bytes cluster)
 {
     struct restore_remote_snapshot_request request = {
         .cluster = cluster, .skips_acls = true, .validate_only = true};
@@ -74,8 +72,6 @@ static int check_schemas(struct cli *c, struct bytes cluster, bool *leaves_ids_f
                             response.error_message));
     struct bytes refusal = schemas_of(&response).refusal;
 
-    *leaves_ids_free =
-        response.lacks_schemas || (!cli_has(c, CLI_OPT_ALL) && schemas_of(&response).added > 0);
     if (refusal.at == NULL) {
         return response.taken_schema_id == 0 ? CLI_OK
                                              : refuse_taken_id(c, response.taken_schema_id);
@@ -91,60 +87,24 @@ static int check_schemas(struct cli *c, struct bytes cluster, bool *leaves_ids_f
                     BYTES_ARG(cluster));
 }
 
-int restore_check_schemas(struct cli *c, struct bytes cluster)
-{
-    return check_schemas(c, cluster, &(bool){false});
-}
-
-/* Sends a request about the reservation to the built-in registry. Every status but 200 is an error. */
-static enum err call_reservation(struct cli *c, struct bytes cluster, const char *method,
-                                 struct bytes body)
-{
-    const struct bytes scope =
-        arena_format(c->arena, SCHEMA_RESERVATION_PREFIX "%.*s", BYTES_ARG(cluster));
-    struct registry_call call = {
-        .method = method, .target = registry_target(c->arena, "/config/", scope, ""), .body = body};
-    struct registry_client *registry = NULL;
-
-    if (c->arena->exhausted ||
-        registry_connect_at(c, &(struct registry_address){0}, &registry) != CLI_OK) {
-        return fail(ERR_NOMEM, "out of memory");
-    }
-    enum err e = registry_send(registry, c->arena, &call);
-
-    e = e == OK ? registry_expect_ok(registry, &call, scope) : e;
-    registry_close(registry);
-    return e;
-}
-
 int restore_reserve_ids(struct cli *c, struct bytes cluster)
 {
-    bool leaves_ids_free = false;
+    struct restore_remote_snapshot_request request = {
+        .cluster = cluster, .validate_only = true, .reserves_ids = true};
+    struct restore_remote_snapshot_response response;
 
-    CLI_TRY(check_schemas(c, cluster, &leaves_ids_free));
-    if (!leaves_ids_free || cli_has(c, CLI_OPT_DRY_RUN)) {
+    CLI_TRY(restore_check_schemas(c, cluster));
+    cli_note(c,
+             "a restore reserves the free schema ids below %d; imports and links then need an "
+             "override to use them",
+             SCHEMA_RANGES_START);
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
         return CLI_OK;
     }
-    if (call_reservation(c, cluster, "PUT", BYTES("{\"compatibility\":\"NONE\"}")) != OK) {
-        return cli_fail(c, CLI_REFUSED,
-                        "no topic was restored, because its schema ids cannot be reserved: %s\n  "
-                        "if the topics do not use this registry, add --accept-schema-conflicts",
-                        err_reason());
-    }
-    cli_note(
-        c,
-        "imports and links cannot add schema ids below %d until a restore with --all has succeeded",
-        SCHEMA_RANGES_START);
+    CLI_TRY(remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, &response));
+    CLI_TRY(cli_check_kafka(c, BYTES("reserving schema ids"), response.error_code,
+                            response.error_message));
     return restore_check_schemas(c, cluster); /* an id may have been taken since the first check */
-}
-
-void restore_release_ids(struct cli *c, struct bytes cluster)
-{
-    if (call_reservation(c, cluster, "GET", BYTES_NULL) == OK &&
-        call_reservation(c, cluster, "DELETE", BYTES_NULL) != OK) {
-        cli_note(c, "warning: the free schema ids stay reserved: %s", err_reason());
-    }
-    err_crumbs_reset();
 }
 
 /* `is_restored` is true if the snapshot was applied, or would be applied without --dry-run. */
@@ -156,7 +116,7 @@ static void warn_about_schemas(struct cli *c,
 
     if (response->taken_schema_id != 0) {
         cli_note(c,
-                 "warning: the old cluster lacked schema id %d, so restored records with it are "
+                 "warning: the snapshot lacks schema id %d, so any restored records with it are "
                  "decoded with this cluster's schema",
                  response->taken_schema_id);
     }

@@ -15,11 +15,8 @@ struct snapshot_findings {
 
 /* Fails if a schema id or version of `cluster` means another schema here. Changes nothing; returns an exit status. */
 int restore_check_schemas(struct cli *c, struct bytes cluster);
-/* Like restore_check_schemas(). It also reserves the free schema ids if the restore would leave ids of its records unprotected. */
+/* Like restore_check_schemas(). It also reserves the free schema ids (broker/image/schema_reservation.h). */
 int restore_reserve_ids(struct cli *c, struct bytes cluster);
-/* Ends the reservation made by restore_reserve_ids(), if any. Call it when all topics and schemas are restored. A
- * failure is only a warning. */
-void restore_release_ids(struct cli *c, struct bytes cluster);
 /* Reads the snapshot, and warns about missing schemas. Changes nothing; returns an exit status. */
 int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapshot_findings *out);
 /* Restores ACLs, quotas, group settings and schemas, and fills *out, which must be zeroed. Returns false if no topic may be restored,

@@ -7,6 +7,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "base/hex.h"
+#include "protocol/registry/schema_id_range.h"
 #include "schema/restore_remote_topic.h"
 #include "tools/admin/acls.h"
 #include "tools/admin/cluster.h"
@@ -190,6 +191,12 @@ static int check_schemas(struct restore *r, int (*check)(struct cli *c, struct b
                        !is_restored(&r->chosen[i]) && !is(&r->chosen[i], "local");
         }
         CLI_TRY(is_used ? check(r->cli, r->list.clusters.at[k].name) : CLI_OK);
+    }
+    for (int32_t i = 0; i < r->count; i++) {
+        if (r->chosen[i].cluster.len == 0 && !is_restored(&r->chosen[i]) &&
+            !is(&r->chosen[i], "local") && cli_has(r->cli, CLI_OPT_ACCEPT_LOSS)) {
+            return check(r->cli, SCHEMA_HOLDER_UNKNOWN);
+        }
     }
     return CLI_OK;
 }
@@ -478,9 +485,6 @@ int command_remote_restore(struct cli *c)
         } else {
             restore_topics(&r);
         }
-    }
-    if (cluster.len > 0 && r.report.failed == 0 && !r.report.is_dry_run) {
-        restore_release_ids(c, cluster);
     }
     if (cluster.len > 0 && r.report.exit != CLI_NO_SERVER) {
         restore_offsets(&r.report, cluster);

@@ -208,11 +208,11 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
     print_problems(c, &copy.problems);
     int exit = CLI_OK;
     if (e == ERR_EXISTS && copy.missing_ids > 0) {
-        exit = cli_fail(
-            c, CLI_REFUSED,
-            "nothing was changed, because a link copied records with these ids but not their "
-            "schemas\n"
-            "  if the records were written with the registry that you import, add --force");
+        exit = cli_fail(c, CLI_REFUSED,
+                        "nothing was changed, because a link, a restore or a recovery may have "
+                        "left records with these ids but without their schemas\n"
+                        "  if such records were written with the registry that you import, or none "
+                        "exist, add --force");
     } else if (e == ERR_EXISTS) {
         exit = cli_fail(
             c, CLI_REFUSED,
@@ -220,7 +220,8 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
             "schemas\n"
             "  import into an empty registry, or first remove the subjects here with 'weir schema "
             "delete SUBJECT "
-            "--permanent'; records that were written with them can then no longer be decoded");
+            "--permanent'; records that were written with them would then be decoded with the "
+            "imported schemas");
     } else if (e != OK) {
         exit = env_linux_stop_asked() ? CLI_INTERRUPTED : registry_fail_err(r, e);
         cli_note(c, "stopped after copying %zu versions; run the command again to continue",

@@ -114,8 +114,14 @@ static enum err visit_field(struct survey *s, const struct record_json *r, bool 
     TRY(hash_schema(s,
                     arena_format(&s->scratch, "/schemas/%s/%s?subject=%.*s-%s",
                                  field.has_guid ? "guids" : "ids", id, BYTES_ARG(s->topic), side)));
-    const struct bytes line =
-        arena_format(&s->scratch, "%.*s%016" PRIx64 "\n", BYTES_ARG(name), s->hash);
+    bool may_be_lost = false;
+
+    /* An unknown id is taken for binary data, unless the old primary may have lost its schema. Then the line matches no registry. */
+    if (!s->compares && s->hash == 0) {
+        TRY(registry_has_reservation(s->registry, &s->scratch, &may_be_lost));
+    }
+    const struct bytes line = arena_format(&s->scratch, "%.*s%016" PRIx64 "%s\n", BYTES_ARG(name),
+                                           s->hash, may_be_lost ? " lost" : "");
 
     if (line.at == NULL || buf_add(&s->lines, line) != OK) {
         err_crumbs_reset();

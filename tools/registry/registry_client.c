@@ -131,6 +131,15 @@ const char *registry_name(const struct registry_client *r)
     return command_of(r)->name;
 }
 
+enum err registry_has_reservation(struct registry_client *r, struct arena *arena, bool *out)
+{
+    struct registry_call call = {.method = "GET", .target = BYTES("/weir/reserved")};
+    const enum err e = registry_send(r, arena, &call);
+
+    *out = e == OK && call.status == REGISTRY_OK && json_tree_get(call.json, "reserved") != NULL;
+    return e == ERR_MALFORMED ? OK : e;
+}
+
 /* ---- batches ---- */
 
 static void work(struct env_job *job)

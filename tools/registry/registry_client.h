@@ -35,3 +35,7 @@ int registry_check(const struct registry_client *r, enum err e);
 /* Prints a reply whose status is not 200 and returns the exit code. */
 int registry_fail_reply(const struct registry_client *r, const struct registry_call *call,
                         struct bytes what);
+
+/* Asks whether stored records may use ids that the registry lacks (broker/image/schema_reservation.h). *out is false for a registry
+ * other than Weir's. Fails like registry_send(). */
+enum err registry_has_reservation(struct registry_client *r, struct arena *arena, bool *out);

@@ -6,6 +6,7 @@
 #include "tools/registry/registry_copy.h"
 
 #include "protocol/registry/client/registry_read.h"
+#include "protocol/registry/schema_id_range.h"
 #include "tools/registry/registry_client.h"
 
 #define IMPORT_MODE BYTES("IMPORT")
@@ -354,6 +355,29 @@ static enum err check_missing_ids(struct run *run)
     return copy->problems.count == 0 ? OK : fail(ERR_EXISTS, "records use ids of the source");
 }
 
+static enum err check_reserved_ids(struct run *run)
+{
+    struct registry_copy *copy = run->copy;
+    bool is_reserved = false;
+
+    TRY(copy->supplies_missing ? OK
+                               : registry_has_reservation(copy->to, copy->arena, &is_reserved));
+    for (size_t i = 0; is_reserved && i < run->plan.addition_count; i++) {
+        const struct registry_version *v = run->plan.additions[i].v;
+
+        if (!schema_id_is_from_range(v->id) &&
+            registry_contents_find_id(run->plan.to, registry_context_of(v->subject), v->id) ==
+                NULL) {
+            copy->missing_ids++;
+            copy_problems_add(
+                &copy->problems, copy->arena,
+                "stored records may use id %d, and would be decoded with version %d of %.*s", v->id,
+                v->version, BYTES_ARG(v->subject));
+        }
+    }
+    return copy->problems.count == 0 ? OK : fail(ERR_EXISTS, "ids of the source are reserved");
+}
+
 static enum err write_all(struct run *run)
 {
     const struct copy_plan *plan = &run->plan;
@@ -418,6 +442,7 @@ static enum err make_plan(struct run *run)
         return fail(ERR_EXISTS, "ids or versions of the source are in use for other schemas");
     }
     TRY(check_missing_ids(run));
+    TRY(check_reserved_ids(run));
     TRY(registry_read_settings(&reader));
     TRY(copy_plan_settings(&run->plan));
     copy->importing = ARENA_ARRAY(copy->arena, struct bytes, copy->from->scope_count);

@@ -7,6 +7,7 @@
 
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_missing.h"
+#include "broker/image/schema_reservation.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/subject.h"
@@ -31,8 +32,7 @@ bool rest_assign_id(struct rest_call *x, struct bytes context, int32_t *out)
 {
     const int32_t highest = schema_store_highest_id(x->store, context);
 
-    if (x->request->shares_records || schema_missing_has_reservation(x->store) ||
-        schema_ids_need_range(x->store, context)) {
+    if (x->request->shares_records || schema_ids_need_range(x->store, context)) {
         return assign_from_range(x, context, out);
     }
     if (highest == INT32_MAX) {
@@ -58,11 +58,12 @@ static const struct link_record *writing_link(const struct rest_call *x)
 bool rest_accept_id(struct rest_call *x, int32_t id)
 {
     const struct stored_version version = {.subject = x->subject, .id = id};
+    const struct schema_supplier from = {.link = writing_link(x)};
     struct schema_change change;
 
     if (!rest_target_flag(&x->target, "weirSupplyMissing") &&
-        (schema_missing_check_id(x->request->image, x->store, writing_link(x), version) != OK ||
-         schema_missing_check_reservations(x->store, BYTES(""), version) != OK)) {
+        (schema_missing_check_id(x->request->image, x->store, from.link, version) != OK ||
+         schema_reservation_check(x->request->image, x->store, from, version) != OK)) {
         return rest_refuse(x, REST_NOT_PERMITTED, "The id is reserved, because %s%s", err_reason(),
                            x->request->is_copied ? "" : " (or add weirSupplyMissing=true)");
     }
@@ -103,6 +104,16 @@ bool rest_get_missing(struct rest_call *x)
         }
     }
     return rest_page_end(x);
+}
+
+bool rest_get_reserved(struct rest_call *x)
+{
+    struct schema_name_room room;
+    const struct bytes holder =
+        schema_reservation_find(&room, x->request->image, x->store, (struct schema_supplier){0});
+
+    json_out_text(&x->out, holder.at != NULL ? "{\"reserved\":true}" : "{}");
+    return true;
 }
 
 /* Lists each context's blocks of ids that have a schema. A link uses the list to tell schema ids from binary data. */

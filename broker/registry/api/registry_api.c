@@ -117,6 +117,7 @@ static const struct route {
     {"POST", {"weir", "import"}, rest_begin_import},
     {"GET", {"weir", "id-blocks"}, rest_get_id_blocks},
     {"GET", {"weir", "missing"}, rest_get_missing},
+    {"GET", {"weir", "reserved"}, rest_get_reserved},
     {"GET", {NULL}, get_root},
     {"POST", {NULL}, get_root},
 };

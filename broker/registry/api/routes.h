@@ -31,6 +31,7 @@ bool rest_test_compatibility(struct rest_call *x);
 /* ids.c */
 bool rest_get_id_blocks(struct rest_call *x);
 bool rest_get_missing(struct rest_call *x);
+bool rest_get_reserved(struct rest_call *x);
 bool rest_get_import(struct rest_call *x);
 bool rest_begin_import(struct rest_call *x);
 
