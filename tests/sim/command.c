@@ -152,6 +152,12 @@ static enum err send_and_count(struct env *e, int socket, const struct env_slice
     return result;
 }
 
+/* A simulated job cannot wait for the network. Without its lane, the registry's client uses one connection. */
+static enum err open_lane(struct env *e, const char *name, int width, struct env_lane **out)
+{
+    return strcmp(name, "registry") == 0 ? ERR_LIMIT : sim_env_lane_new(e, name, width, out);
+}
+
 static void drop_line(void *context, const char *text, size_t len)
 {
     (void)context;
@@ -257,6 +263,7 @@ struct command_result command_run(const struct command *how, const char *format,
         .deadline_us = sim_now(machine->sim) + RUN_US_MAX};
 
     r.functions.poll = poll_by_running;
+    r.functions.lane_new = open_lane;
     r.functions.send = send_and_count;
     sim_note(r.sim, "$ weir %s", line);
     run_captured(&r);

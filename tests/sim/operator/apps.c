@@ -11,6 +11,7 @@
 #include "tests/sim/command.h"
 #include "tests/sim/operator/consumer.h"
 #include "tests/sim/operator/model.h"
+#include "tests/sim/operator/schemas.h"
 #include "tests/sim/script_records.h"
 
 enum {
@@ -36,7 +37,7 @@ struct app_producer {
 struct apps {
     struct app_producer idempotent, transactional;
     int32_t open_from, open_to; /* serial numbers of the open transaction */
-    int32_t schema_id;          /* 0: none yet */
+    struct model_schema schema;
     bool has_consumed;
     bool was_acknowledged[TOPIC_COUNT][PARTITIONS_MAX];
 };
@@ -70,17 +71,13 @@ static void register_schema(struct estate *e)
     const struct registry_request_request rq = {
         .method = BYTES("POST"),
         .target = arena_format(&e->scratch, "/subjects/s%" PRIu64 "/versions", unique),
-        .body = arena_format(
-            &e->scratch,
-            "{\"schema\":\"{\\\"type\\\":\\\"fixed\\\",\\\"size\\\":1,\\\"name\\\":\\\"S%" PRIu64
-            "\\\"}\"}",
-            unique)};
+        .body = arena_format(&e->scratch, "{\"schema\":\"" SCHEMA_FORMAT "\"}", unique)};
     struct registry_request_response rs;
 
     if (script_try(e->primary->client, any_broker(e), API_REGISTRY_REQUEST, &rq, &rs) &&
         rs.status == HTTP_OK) {
-        e->apps->schema_id = (int32_t)command_number(rs.body, "id");
-        model_new_schema_id(e, e->apps->schema_id);
+        e->apps->schema = (struct model_schema){(int32_t)command_number(rs.body, "id"), unique};
+        model_new_schema_id(e, e->apps->schema.id);
     }
 }
 
@@ -123,7 +120,7 @@ static bool prepare(struct estate *e, struct app_producer *p)
 static struct batch_builder_record encode(struct estate *e, const struct model_record *r)
 {
     struct record_header *label = ARENA_NEW(&e->scratch, struct record_header);
-    const uint32_t id = (uint32_t)r->schema_id;
+    const uint32_t id = (uint32_t)r->schema.id;
     const uint8_t framed[] = {
         0, (uint8_t)(id >> 24), (uint8_t)(id >> 16), (uint8_t)(id >> 8), (uint8_t)id, 'v'};
     const struct bytes value =
@@ -165,7 +162,7 @@ static void write_batch(struct estate *e, struct app_producer *p, enum topic top
 
         r->key = any_key(e);
         r->is_tombstone = topic == COMPACTED && estate_chance(e, TOMBSTONE_PERCENT);
-        r->schema_id = r->is_tombstone ? 0 : e->apps->schema_id;
+        r->schema = r->is_tombstone ? (struct model_schema){0} : e->apps->schema;
         r->producer_id = p->as.id;
         batch[i] = encode(e, r);
         if (!is_transaction) {
@@ -238,7 +235,7 @@ void apps_begin_transaction(struct estate *e)
 
 static void work_once(struct estate *e)
 {
-    if (e->has_schemas && (e->apps->schema_id == 0 || estate_chance(e, SCHEMA_PERCENT))) {
+    if (e->has_schemas && (e->apps->schema.id == 0 || estate_chance(e, SCHEMA_PERCENT))) {
         register_schema(e);
     }
     apps_begin_transaction(e);
@@ -279,7 +276,7 @@ static const char *unwritten(const struct estate *e)
     if (!e->apps->has_consumed) {
         return "the consumer group";
     }
-    return e->has_schemas && e->apps->schema_id == 0 ? "the registry" : NULL;
+    return e->has_schemas && e->apps->schema.id == 0 ? "the registry" : NULL;
 }
 
 static void work_until_done(struct estate *e, bool must_consume)
@@ -303,6 +300,24 @@ void apps_must_write(struct estate *e)
 void apps_must_work(struct estate *e)
 {
     work_until_done(e, e->has_group);
+}
+
+const struct model_record *apps_write_with(struct estate *e, struct model_schema schema)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+    struct apps *a = e->apps;
+    const struct model_schema usual = a->schema;
+
+    a->schema = schema;
+    for (a->was_acknowledged[PLAIN][0] = false; !a->was_acknowledged[PLAIN][0];) {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "the primary accepts no writes");
+        if (prepare(e, &a->idempotent)) {
+            write_batch(e, &a->idempotent, PLAIN, 0);
+        }
+        estate_sleep(e, a->was_acknowledged[PLAIN][0] ? 0 : ROUND_MS);
+    }
+    a->schema = usual;
+    return &e->model->records[e->model->count - 1];
 }
 
 void apps_write_to_drill(struct estate *e, const struct site *drill)

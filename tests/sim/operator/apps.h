@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "tests/sim/operator/estate.h"
+#include "tests/sim/operator/model.h"
 
 /* Starts or restarts the applications, which forget their producer ids and their schema. */
 void apps_restart(struct estate *e);
@@ -17,5 +17,7 @@ void apps_must_work(struct estate *e);
 /* Begins a transaction, which the next call of apps_must_write() or apps_must_work() commits or
  * aborts. */
 void apps_begin_transaction(struct estate *e);
+/* Writes records with this schema to the topic PLAIN until one is acknowledged, and returns it. */
+const struct model_record *apps_write_with(struct estate *e, struct model_schema schema);
 /* Tries to write to all topics of a drill. No other cluster may ever serve these records. */
 void apps_write_to_drill(struct estate *e, const struct site *drill);

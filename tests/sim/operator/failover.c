@@ -11,16 +11,19 @@ enum { FILE_BYTES_MAX = 16 << 20 };
 static void append_file(struct estate *e, enum topic topic, const char *path)
 {
     struct buf content;
+    const char *line = estate_text(e, "link append %s %s", topic_names[topic], path);
 
-    /* The standby may lack a schema, and `weir schema import` cannot run in the simulator. */
-    shell_step(e, e->primary,
-               estate_text(e, "link append %s %s%s", topic_names[topic], path,
-                           e->has_schemas ? " --accept-schema-conflicts" : ""));
+    if (e->has_schemas &&
+        strstr(shell_try(e, e->primary, line).err, "weir schema import") != NULL) {
+        schemas_copy(e, e->standby, e->primary);
+    }
+    shell_step(e, e->primary, line);
     buf_init(&content, FILE_BYTES_MAX);
     ASSERT(sim_disk_peek(sim_node_disk(e->desk), path, &content) == OK);
     struct bytes text = buf_view(&content);
 
     for (struct model_record *r; (r = survey_next_record(e, &text)) != NULL;) {
+        schemas_require(e, e->primary, r);
         r->offset = -1;
         r->places |= model_place(e->primary);
     }
@@ -56,6 +59,9 @@ static void append_saved(struct estate *e)
 bool run_failover(struct estate *e)
 {
     standby_prepare(e);
+    if (e->has_schemas && draw_option(e->run, "binary_data", 40)) {
+        schemas_mix_with_binary_data(e);
+    }
     if (draw_option(e->run, "short_standby", 40)) {
         trim_somewhere(e, e->standby, estate_any_topic(e));
     }

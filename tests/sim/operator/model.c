@@ -85,7 +85,7 @@ void model_new_schema_id(struct estate *e, int32_t id)
 {
     model_for_each(e, r)
     {
-        SCENARIO_CHECK(r->schema_id != id || r->places == 0,
+        SCENARIO_CHECK(r->schema.id != id || r->schema.number == 0 || r->places == 0,
                        "%s carries the schema id %d, which was given to another schema",
                        model_describe(e, r), id);
     }
@@ -123,6 +123,10 @@ void model_destroy(struct estate *e, const struct site *s, enum topic topic, int
 
 void model_move(struct estate *e, const struct site *from, const struct site *to)
 {
+    struct model *m = e->model;
+
+    m->unguarded |= (m->unguarded & model_place(from)) != 0 ? model_place(to) : 0;
+    m->skips_schemas |= (m->skips_schemas & model_place(from)) != 0 ? model_place(to) : 0;
     model_for_each(e, r)
     {
         if ((r->places & model_place(from)) != 0) {

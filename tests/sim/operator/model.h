@@ -19,6 +19,12 @@ enum { MODEL_RECORDS_MAX = 8192 };
 /* Bits for the places that hold a record. Each lower bit stands for one cluster. */
 enum { IN_BUCKET = 1 << SITES_MAX, IN_FILE = 2 << SITES_MAX };
 
+struct model_schema {
+    int32_t id; /* 0: none */
+    uint64_t
+        number; /* identifies the schema's text; 0 for binary data that only looks like an id */
+};
+
 struct model_record {
     int32_t serial;
     enum topic topic;
@@ -26,7 +32,7 @@ struct model_record {
     int64_t offset; /* -1: unknown */
     int64_t
         producer_id; /* -1 after a promotion or failover, which makes the log forget its producers */
-    int32_t schema_id; /* 0: none */
+    struct model_schema schema;
     uint64_t sent_us;
     bool is_tombstone;
     bool is_hidden; /* no commit was requested, or it was written to a drill */
@@ -40,6 +46,9 @@ struct model_record {
 struct model {
     struct model_record records[MODEL_RECORDS_MAX];
     int32_t count;
+    uint32_t
+        unguarded; /* a bit for each cluster on which the operator has overridden the protection of schema ids */
+    uint32_t skips_schemas; /* a bit for each cluster whose link does without schemas */
     bool has_two_histories; /* uploaded offsets were reused during an outage of the store */
 };
 

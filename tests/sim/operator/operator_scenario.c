@@ -60,9 +60,11 @@ static void check(struct estate *e)
     shell_await_health(e, e->primary);
     if (e->standby != NULL) {
         standby_catch_up(e);
+        schemas_check(e, e->standby);
     } else {
         model_check(e);
     }
+    schemas_check(e, e->primary);
     if (e->has_acls) {
         rights_check(e);
         rights_change(e);

@@ -5,6 +5,7 @@
 #include "tests/sim/operator/backup.h"
 #include "tests/sim/operator/model.h"
 #include "tests/sim/operator/rights.h"
+#include "tests/sim/operator/schemas.h"
 #include "tests/sim/operator/shell.h"
 #include "tests/sim/operator/standby.h"
 
@@ -35,6 +36,8 @@ void drill_misuse(struct estate *e, const struct site *drill);
 void recover_partitions(struct estate *e);
 /* Schedules an outage of the object store, which begins and ends within seconds. */
 void store_outage_soon(struct estate *e);
+/* The store is down while each node of the primary restarts, and the applications try to write. */
+void store_outage_with_elections(struct estate *e);
 /* Ends or cancels the store's outage. */
 void store_outage_end(struct estate *e);
 /* Waits for the end of the store's outage. If a partition got two histories, health must report

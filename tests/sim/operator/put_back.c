@@ -3,6 +3,23 @@
  * What was written since may be lost, unless the bucket or the standby has it.
  */
 #include "tests/sim/operator/procedures.h"
+#include "tests/sim/sim_disk_copy.h"
+
+/* One node has no copy. It gets the old logs from the others, so it must not accept writes either before it has read the store. */
+static void start_with_empty_node(struct estate *e)
+{
+    struct site *s = e->primary;
+    const int empty = (s->seed + 1 + estate_below(e, s->stage.count - 1)) % s->stage.count;
+
+    for (int i = 0; i < s->stage.count; i++) {
+        shell_offline_step(e, s, i, "cluster restore --yes");
+    }
+    sim_disk_remove(site_disk(s, empty), SITE_DATA);
+    site_power_on(s, SITE_ALL);
+    apps_restart(e);
+    store_outage_with_elections(e);
+    recover_partitions(e);
+}
 
 bool run_put_back(struct estate *e)
 {
@@ -19,10 +36,12 @@ bool run_put_back(struct estate *e)
     if (is_unseen) {
         site_power_off(e->standby, SITE_ALL);
     }
-    /* Without `weir cluster restore`, records and ids must still be safe. */
-    if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60)) {
+    if (!e->backup.is_rolling && e->primary->stage.count > 1 &&
+        draw_option(e->run, "empty_node", 20)) {
+        start_with_empty_node(e);
+    } else if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60)) {
         backup_start_with(e, e->primary, "cluster restore --yes");
-    } else {
+    } else { /* without `weir cluster restore`, records and ids must still be safe */
         e->has_unmarked_backup = true;
         site_power_on(e->primary, SITE_ALL);
     }

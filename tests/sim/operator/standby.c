@@ -52,7 +52,22 @@ static void apply_remedy(struct estate *e, const char *status, const char *topic
                says(e, status, topic, "restored from a backup")) {
         save_and_delete(e, topic);
     } else if (says(e, status, topic, "status 404: Schema")) { /* the primary has lost the schema */
+        e->model->unguarded |= model_place(e->standby);
+        e->model->skips_schemas |= model_place(e->standby);
         (void)shell_try(e, e->standby, "link alter dr --skip schemas");
+    }
+}
+
+/* Both clusters have one history of schemas, so the link may use the ids that the standby has reserved. */
+static void release_ids(struct estate *e, const char *status)
+{
+    static const char advice[] = "To allow it: weir ";
+    const char *at = strstr(status, advice);
+
+    if (at != NULL) {
+        at += strlen(advice);
+        e->model->unguarded |= model_place(e->standby);
+        (void)shell_try(e, e->standby, estate_text(e, "%.*s", (int)strcspn(at, "\""), at));
     }
 }
 
@@ -67,6 +82,7 @@ static void await_mirrors(struct estate *e)
         }
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "the standby does not catch up:\n%s%s",
                        shell_try(e, e->standby, "link status dr").out, r.err);
+        release_ids(e, r.out);
         for (enum topic t = 0; t < TOPIC_COUNT; t++) {
             apply_remedy(e, r.out, topic_names[t]);
         }

@@ -70,6 +70,20 @@ void store_outage_settle(struct estate *e)
     }
 }
 
+void store_outage_with_elections(struct estate *e)
+{
+    store_outage_end(e);
+    go_down(e);
+    shell_await_voters(e, e->primary);
+    estate_sleep(e, 4 * WINDOW_MS);
+    for (int i = 0; i < 2 * e->primary->stage.count; i++) {
+        site_power_cycle(e->primary, i % e->primary->stage.count, 3 * SECOND_US);
+        estate_sleep(e, 2 * WINDOW_MS);
+        apps_work(e, 0);
+    }
+    come_back(e);
+}
+
 bool run_store_outage(struct estate *e)
 {
     if (!estate_is_tiered(e->primary)) {
