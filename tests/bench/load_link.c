@@ -46,11 +46,12 @@ void *load_alloc(size_t count, size_t bytes)
 
 static void watch(struct load_link *l)
 {
-    uint32_t interest = l->connected ? ENV_READABLE : ENV_WRITABLE;
+    uint32_t interest =
+        l->interest != 0 ? ENV_READABLE : ENV_WRITABLE /* until TCP has connected */;
 
-    interest |= l->out.len > 0 ? ENV_WRITABLE : 0;
+    interest |= l->out.len > 0 || transport_has_unsent(&l->transport) ? ENV_WRITABLE : 0;
     if (interest != l->interest &&
-        env_watch(l->load->env, l->load->poller, l->socket, interest, l) != OK) {
+        env_watch(l->load->env, l->load->poller, l->transport.socket, interest, l) != OK) {
         load_fail("epoll: %s", err_crumb());
     }
     l->interest = interest;
@@ -79,7 +80,7 @@ static void flush(struct load_link *l)
 {
     struct env_slice slices[3];
     size_t sent = 0;
-    enum err e = env_send(l->load->env, l->socket, slices, unsent(l, slices), &sent);
+    enum err e = transport_send(&l->transport, slices, unsent(l, slices), &sent);
 
     if (e != OK && e != ERR_AGAIN) {
         load_fail("connection %d: %s", l->index, err_crumb());
@@ -170,7 +171,7 @@ static void receive(struct load_link *l)
         load_fail("no memory for a response of %zu bytes", frame);
     }
     enum err e =
-        env_receive(l->load->env, l->socket, l->in.at + l->in.len, l->in.cap - l->in.len, &got);
+        transport_receive(&l->transport, l->in.at + l->in.len, l->in.cap - l->in.len, &got);
     if (e == ERR_AGAIN) {
         return;
     }
@@ -197,22 +198,29 @@ static void receive(struct load_link *l)
 static void ready(struct load_link *l, uint32_t bits)
 {
     if (!l->connected) {
-        if (env_connect_result(l->load->env, l->socket) != OK) {
+        enum err e = env_connect_result(l->load->env, l->transport.socket);
+
+        e = e == OK ? transport_handshake(&l->transport) : e;
+        if (e != OK && e != ERR_AGAIN) {
             load_fail("cannot connect: %s", err_crumb());
         }
-        l->connected = true;
+        l->connected = e == OK;
         watch(l);
-        l->load->up(l);
+        if (l->connected) {
+            l->load->up(l);
+        }
         return;
     }
-    if ((bits & ENV_WRITABLE) != 0 && l->out.len > 0) {
+    if ((bits & ENV_WRITABLE) != 0 && (l->out.len > 0 || transport_has_unsent(&l->transport))) {
         flush(l);
         if (l->load->drained != NULL && load_can_send(l)) {
             l->load->drained(l);
         }
     }
     if ((bits & ENV_READABLE) != 0) {
-        receive(l);
+        do {
+            receive(l);
+        } while (transport_has_buffered(&l->transport));
     }
 }
 
@@ -254,16 +262,31 @@ void load_init(struct load *l, int links_max)
     l->now_us = env_now_us(l->env);
 }
 
+void load_use_tls(struct load *l, uint16_t port)
+{
+    l->tls_port = port;
+    if (tls_client_new(l->env, &(struct tls_settings){.any_certificate = true}, &l->tls) != OK) {
+        load_fail("no TLS: %s", err_crumb());
+    }
+}
+
 struct load_link *load_connect(struct load *l, const struct env_endpoint *to, void *state)
 {
     ASSERT(l->count < l->links_max);
     struct load_link *link = &l->links[l->count];
+    struct env_endpoint address = *to;
+    int socket;
 
     *link = (struct load_link){.load = l, .index = l->count++, .state = state};
     buf_init(&link->in, LINK_BYTES_MAX);
     buf_init(&link->out, LINK_BYTES_MAX);
-    if (env_connect(l->env, to, &link->socket) != OK) {
+    address.port = l->tls != NULL ? l->tls_port : to->port;
+    if (env_connect(l->env, &address, &socket) != OK) {
         load_fail("cannot connect: %s", err_crumb());
+    }
+    transport_open(l->env, socket, &link->transport);
+    if (l->tls != NULL && transport_secure(&link->transport, l->tls, to->host) != OK) {
+        load_fail("no TLS: %s", err_crumb());
     }
     watch(link);
     return link;
@@ -321,12 +344,13 @@ bool load_run(struct load *l, uint64_t deadline_us)
 void load_close(struct load *l)
 {
     for (int i = 0; i < l->count; i++) {
-        env_unwatch(l->env, l->poller, l->links[i].socket);
-        env_close_socket(l->env, l->links[i].socket);
+        env_unwatch(l->env, l->poller, l->links[i].transport.socket);
+        transport_close(&l->links[i].transport);
         buf_deinit(&l->links[i].in);
         buf_deinit(&l->links[i].out);
     }
     mem_free(l->links);
+    tls_context_unref(l->tls);
     arena_deinit(&l->arena);
     env_poller_free(l->env, l->poller);
     env_linux_free(l->env);

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "base/env.h"
+#include "base/transport.h"
 #include "protocol/message.h"
 #include "schema/apis.h"
 #include "schema/errors.h"
@@ -17,7 +17,8 @@ struct load;
 
 struct load_link {
     struct load *load;
-    int socket, index;
+    struct transport transport;
+    int index;
     bool connected;
     uint32_t interest;    /* what the poller watches */
     uint64_t wake_us;     /* idle: call `due` then; 0: never */
@@ -37,6 +38,8 @@ struct load {
     int count, links_max;
     struct arena arena; /* of one answer and the request it leads to */
     bool stop;
+    struct tls_context *tls; /* see load_use_tls() */
+    uint16_t tls_port;
     /* All callbacks may send. `due`, `drained` and `tick` may be NULL. */
     void (*up)(struct load_link *l);
     void (*answer)(struct load_link *l, int16_t api, const void *response);
@@ -60,6 +63,8 @@ int load_number(const char *text, int max);
 
 /* Prepares the event loop, without links. */
 void load_init(struct load *l, int links_max);
+/* Later links connect to this port instead, with TLS. They accept any certificate. */
+void load_use_tls(struct load *l, uint16_t port);
 /* Adds a link; up() is called when it is connected. */
 struct load_link *load_connect(struct load *l, const struct env_endpoint *to, void *state);
 /* Both of the above, for `count` links to one broker. */

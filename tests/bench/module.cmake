@@ -13,6 +13,8 @@ pkg_check_modules(RDKAFKA IMPORTED_TARGET rdkafka)
 if(RDKAFKA_FOUND)
   add_executable(weir_rdkafka_load tests/bench/rdkafka_load.c)
   target_link_libraries(weir_rdkafka_load PRIVATE PkgConfig::RDKAFKA)
+  add_executable(weir_service_load tests/bench/service_load.c tests/bench/load_link.c tests/bench/load_window.c)
+  target_link_libraries(weir_service_load PRIVATE PkgConfig::RDKAFKA weir_protocol weir_base)
 endif()
 
 # These need no broker process.

@@ -26,6 +26,7 @@ static const char usage[] =
     "  connections=1   raised to the number of leaders\n"
     "  warm=0          seconds before the measurement\n"
     "  seconds=60      length of the measurement; SIGTERM ends it early\n"
+    "  tls_port=0      a single broker's TLS port, for the measured connections\n"
     "For produce:\n"
     "  record=1000     bytes per record\n"
     "  batch=0         bytes per batch at most; a batch has at least one record\n"
@@ -37,7 +38,7 @@ static const char usage[] =
 enum { US_PER_SECOND = 1000 * 1000, PATIENCE_US = 120 * US_PER_SECOND, EXIT_TIMED_OUT = 3 };
 
 struct options {
-    double connections, warm, seconds, record, batch, depth, rate, readers, gb;
+    double connections, warm, seconds, record, batch, depth, rate, readers, gb, tls_port;
 };
 
 struct run {
@@ -73,6 +74,7 @@ static void set_option(struct options *o, const char *word)
                  {"depth=", &o->depth, 1, 1e5},
                  {"rate=", &o->rate, 0, 1e6},
                  {"readers=", &o->readers, 0, 1000},
+                 {"tls_port=", &o->tls_port, 0, UINT16_MAX},
                  {"gb=", &o->gb, 1e-6, 1e6}};
 
     for (size_t i = 0; i < COUNT_OF(known); i++) {
@@ -197,6 +199,9 @@ static void connect_all(struct run *r, enum load_reading reading)
     int links = connections + (int)r->options.readers * brokers;
 
     load_init(&r->load, links);
+    if (r->options.tls_port > 0) {
+        load_use_tls(&r->load, (uint16_t)r->options.tls_port);
+    }
     r->readers = load_alloc((size_t)links, sizeof(*r->readers));
     if (reading == LOAD_READ_TAIL) {
         add_producers(r, connections);

@@ -31,11 +31,11 @@ def lines_of(output):
 
 def rows_give_figures():
     """On a busy machine a closed loop may count nothing in so short a time, so its rate may be 0."""
-    lines = lines_of(compare(*SHORT, "--rows", "small,16k,latency,read-16k,librdkafka,groups,queue-100,link-failover,failover"))
-    for key in ("small", "requests_per_s"), ("16k", "mb_per_s"):
+    lines = lines_of(compare(*SHORT, "--rows", "services,small,16k,latency,read-16k,read-tls,librdkafka,groups,queue-100,link-failover,failover"))
+    for key in ("services", "records_per_s"), ("small", "requests_per_s"), ("16k", "mb_per_s"):
         assert lines[key]["medians"]["weir"] >= 0, key
     for key in (("latency", "p50_ms"), ("read-16k", "mb_per_s"), ("librdkafka", "consumer_mb_per_s"), ("groups", "mb_per_s"),
-                ("queue-100", "take_per_s"), ("link-failover", "writable_s"), ("failover", "writable_s")):
+                ("read-tls", "mb_per_s"), ("queue-100", "take_per_s"), ("link-failover", "writable_s"), ("failover", "writable_s")):
         assert lines[key]["medians"]["weir"] > 0, key
     assert lines["read-16k", "mb_per_s"]["medians"]["control"] > 0
 

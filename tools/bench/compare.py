@@ -3,6 +3,7 @@
 
     tools/dev bench                                  the default rows, one run of each broker
     tools/dev bench --rows 16k,1m --pairs 5          some rows, more runs; --list names the rows
+    tools/dev bench --rows deployed                  the rows with TLS, compression, three replicas or a cloud volume
     tools/dev bench --results FILE                   also append the raw results to a file; the table covers the whole file
     tools/dev bench --report FILE                    print the table of a file again
     tools/dev bench --publish FILE                   write its table and chart into docs/
@@ -36,7 +37,7 @@ from comparison.clusters import Failed, NotRun
 from comparison.page import results_section
 from comparison.pairs import Plan, Runner
 from comparison.results import Result, read_results, summarize
-from comparison.rows import ROWS, Row
+from comparison.rows import DEPLOYED, ROWS, Row
 from comparison.table import table
 from comparison.workloads import Size
 from servers import ROOT, WEIR
@@ -46,7 +47,7 @@ FAILOVER_LIMIT_S = 180
 
 
 def rows_named(text: str) -> list[Row]:
-    names = text.split(",")
+    names = [name for word in text.split(",") for name in (DEPLOYED if word == "deployed" else [word])]
     if unknown := set(names) - {row.name for row in ROWS}:
         raise argparse.ArgumentTypeError(f"unknown row {min(unknown)!r}; --list shows the rows")
     return [row for row in ROWS if row.name in names]

@@ -2,6 +2,7 @@
 import os
 import pathlib
 import sys
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "clients"))
@@ -19,9 +20,8 @@ class Weir(Node):
 
 
 def cpu_seconds(pid: int) -> float:
-    with open(f"/proc/{pid}/stat", encoding="ascii") as stat:
-        fields = stat.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    """Reads the clock that clock_getcpuclockid() names, because /proc counts only whole ticks."""
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def memory_mib(pid: int, key: str = "VmRSS") -> float:

@@ -18,6 +18,9 @@ from typing import Self
 
 from servers import KAFKA, TICKS, WEIR, cpu_seconds, free_port, memory_mib
 
+# isort: split
+from certificates import Authority, broker_settings
+
 PATIENCE_S, ELECTION_S, PAUSE_S = 120, 30, 0.1
 # The options of Kafka's own start scripts.
 KAFKA_JVM = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
@@ -107,6 +110,8 @@ class Cluster(abc.ABC):
         self.controllers = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
         self.processes: dict[int, subprocess.Popen[bytes] | Inherited] = {}
         self.topics: list[str] = []
+        self.tls_addresses: dict[int, str] = {}
+        self.authority = self.folder / "ca.crt"  # the certificate that TLS clients trust
 
     def __enter__(self) -> Self:
         with contextlib.ExitStack() as on_failure:
@@ -132,10 +137,23 @@ class Cluster(abc.ABC):
     def properties(self, node: int) -> pathlib.Path:
         return self.folder / f"{node}/server.properties"
 
+    def with_tls(self) -> Self:
+        """Call it before the start. Each node gets a second listener with TLS, and several nodes use TLS between them."""
+        self.tls_addresses = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
+        return self
+
+    def tls_settings(self) -> dict[str, object]:
+        between = {"inter.broker.listener.name": "SSL", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL"}
+        return {**broker_settings(Authority(self.folder).issue("node")), **(between if self.nodes > 1 else {})}
+
     def prepare(self) -> None:
+        tls = self.tls_settings() if self.tls_addresses else {}
         for node in self.addresses:
+            settings = self.settings(node) | tls | self.overrides
+            if tls:
+                settings["listeners"] = f"{settings['listeners']},SSL://{self.tls_addresses[node]}"
             self.properties(node).parent.mkdir(exist_ok=True)
-            self.properties(node).write_text("".join(f"{key}={value}\n" for key, value in (self.settings(node) | self.overrides).items()))
+            self.properties(node).write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
 
     def start_node(self, node: int) -> None:
         with open(self.folder / f"{node}/output", "ab") as output:

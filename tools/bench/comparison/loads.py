@@ -2,6 +2,7 @@
 
 A program prints "begin", "end" and one line of JSON for each window (tests/bench/load_window.h).
 """
+import contextlib
 import json
 import math
 import pathlib
@@ -54,7 +55,10 @@ class Load:
         self.cluster = cluster
         self.before: Figures = {}
         self.errors = tempfile.TemporaryFile("w+", errors="replace")  # noqa: SIM115 (closed by __exit__)
-        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.errors, text=True)
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.errors, text=True)
+        self.kill_after(seconds)
+
+    def kill_after(self, seconds: float) -> None:
         self.watchdog = threading.Timer(seconds + OVERTIME_S, self.process.kill)
         self.watchdog.daemon = True
         self.watchdog.start()
@@ -95,6 +99,33 @@ class Load:
     def window(self) -> Figures:
         self.begin()
         return self.end()
+
+
+class Resident:
+    """A load program that stays running, and measures a window for each line of its standard input. A failure restarts it."""
+
+    def __init__(self, command: list[str]) -> None:
+        self.command = command
+        self.load: Load | None = None
+
+    def run(self, cluster: Cluster, words: list[str], seconds: float) -> Figures:
+        if self.load:
+            self.load.cluster = cluster
+            self.load.kill_after(seconds)
+        else:
+            self.load = Load(cluster, self.command, seconds)
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(self.close)
+            print(*words, sep="\t", file=self.load.process.stdin, flush=True)
+            figures = self.load.window()
+            on_failure.pop_all()
+        self.load.watchdog.cancel()
+        return figures
+
+    def close(self) -> None:
+        if self.load:
+            self.load.__exit__()
+        self.load = None
 
 
 def start_generator(cluster: Cluster, mode: str, topic: str, **options: float) -> Load:

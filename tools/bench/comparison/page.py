@@ -3,9 +3,10 @@ import re
 from dataclasses import dataclass
 
 from comparison.results import Line, Summary
-from comparison.table import caption, markdown, number
+from comparison.table import caption, markdown, number, ratio_cell
 
 MB_S, S_GB = ("mb_per_s", "MB/s"), ("cpu_s_per_gb", "s/GB")
+P99, US_EACH = ("p99_ms", "ms"), ("cpu_us", "µs each")
 
 
 @dataclass(frozen=True)
@@ -22,7 +23,16 @@ class Headline:
 
 
 HEADLINES = (
-    Headline("Produce single 100-byte records", "small", ("requests_per_s", "/s"), ("cpu_us", "µs each")),
+    Headline("Services, p99", "services", P99, US_EACH),
+    Headline("Services on 1,000 partitions, p99", "services-1000", P99, US_EACH),
+    Headline("Services with Java clients, p99", "java-services", P99, US_EACH),
+    Headline("Services on three nodes, p99", "services-3", P99, US_EACH),
+    Headline("Bulk with lz4", "bulk-lz4"),
+    Headline("Bulk with zstd", "bulk-zstd"),
+    Headline("Bulk with a Java producer", "java-bulk"),
+    Headline("Exactly-once copy loop", "java-copy"),
+    Headline("First read with TLS", "read-tls"),
+    Headline("Produce single 100-byte records", "small", ("requests_per_s", "/s"), US_EACH),
     Headline("Produce 16 KB batches", "16k"),
     Headline("Produce 1 MB batches", "1m"),
     Headline("First read of 16 KB batches", "read-16k"),
@@ -31,7 +41,7 @@ HEADLINES = (
     Headline("Kafka's consumer-perf-test", "java", client="consumer_"),
     Headline("librdkafka producer", "librdkafka", client="producer_"),
     Headline("librdkafka consumer", "librdkafka", client="consumer_"),
-    Headline("End-to-end latency, median", "latency", ("p50_ms", "ms"), ("cpu_us", "µs each")),
+    Headline("End-to-end latency, median", "latency", ("p50_ms", "ms"), US_EACH),
     Headline("Produce latency with three groups, p99", "groups", ("p99_ms", "ms")),
 )
 # {row figure unit} is Weir's figure, followed by Kafka's if there is one; {row figure unit control} is the control's.
@@ -71,10 +81,11 @@ def measured(summary: Summary) -> list[Headline]:
 
 
 def results_section(summary: Summary) -> str:
-    rows = [["Workload", "Weir", "Kafka", "Weir's CPU", "Kafka's CPU"]]
+    rows = [["Workload", "Weir", "Kafka", "Weir's CPU", "Kafka's CPU", "CPU ratio (range)"]]
     for headline in measured(summary):
+        cpu = headline.lines(summary)[1]
         rows.append([headline.title, *(with_unit(line.medians[side], unit) if line and side in line.medians else "not measured"
                                        for line, (_, unit) in zip(headline.lines(summary), (headline.result, headline.cpu), strict=True)
-                                       for side in ("weir", "kafka"))])
+                                       for side in ("weir", "kafka")), ratio_cell(cpu.ratios if cpu else [])])
     items = filter(None, (fact(summary, template) for template in FACTS))
     return "\n\n".join(filter(None, (markdown(rows, 1), "\n".join(f"- {item}" for item in items), caption(summary))))

@@ -34,6 +34,7 @@ from comparison.warm_kafka import WarmKafka, is_warm
 
 CORES_PER_KAFKA = 2  # with fewer, the JVMs of a cluster still get faster after minutes
 ROW_WARM_SHARE = 1 / 3  # of --kafka-warm: for how long a row is repeated while Kafka compiles its code
+REHEARSAL_SHARE = 1 / 15  # of --kafka-warm
 SETTLE_S = 0.5  # at most, after the deletion of a row's data is synced
 FAILURES = (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError, http.client.HTTPException)
 
@@ -77,21 +78,23 @@ class Runner:
             self.kafka.release()
         self.kafka = None
 
-    def start_kafka(self, nodes: int) -> None:
-        cores = len(os.sched_getaffinity(0))
+    def start_kafka(self, row: Row) -> None:
+        nodes, cores = row.nodes, len(os.sched_getaffinity(0))
         if nodes > 1 and cores < nodes * CORES_PER_KAFKA and not self.plan.cold_kafka:
             raise NotRun(f"{nodes} JVMs do not finish warming up on {cores} cores")
         self.kafka = WarmKafka(nodes, self.plan.kafka_folder if nodes == 1 else None)
+        if nodes == 1 or row.tls:
+            self.kafka.with_tls()
         self.say(f"preparing Kafka on {nodes} node(s)")
         self.kafka.start()
         self.kafka.warm_up(self.plan.kafka_warm_s, self.say)
         if not self.kafka.warm and not self.plan.cold_kafka:
             raise NotRun(f"its CPU time per request was not stable after {self.plan.kafka_warm_s:g} s; raise `--kafka-warm`")
 
-    def warm_kafka(self, nodes: int) -> WarmKafka:
+    def warm_kafka(self, row: Row) -> WarmKafka:
         if not self.kafka and not self.kafka_error:
             try:
-                self.start_kafka(nodes)
+                self.start_kafka(row)
             except (NotRun, *FAILURES) as error:
                 self.release_kafka()
                 self.kafka_error = error if isinstance(error, NotRun) else Failed(f"Kafka did not start and warm up: {error}")
@@ -107,13 +110,23 @@ class Runner:
             self.kafka.wait_until_idle()
 
     def on_new_cluster(self, cluster: Cluster, row: Row, size: workloads.Size) -> Figures:
-        with cluster:
+        with cluster.with_tls() if row.tls else cluster:
             self.settle()
             return row.measure(cluster, size) | {"memory_mib": cluster.memory_mib()}
 
+    def rehearse(self, cluster: WarmKafka, row: Row) -> None:
+        """The general warm-up uses neither TLS, compression nor groups, so such a row first runs once for longer."""
+        if row.tls and row.name not in cluster.rehearsed and not self.plan.cold_kafka:
+            self.say(f"warming up Kafka with {row.name}")
+            row.measure(cluster, replace(self.plan.size, seconds=self.plan.kafka_warm_s * REHEARSAL_SHARE))
+            cluster.delete_topics()
+            cluster.rehearsed.append(row.name)
+            cluster.save()
+
     def on_warm_kafka(self, row: Row) -> Figures:
-        cluster = self.warm_kafka(row.nodes)
+        cluster = self.warm_kafka(row)
         try:
+            self.rehearse(cluster, row)
             self.settle()
             cluster.reset_peak_memory()
             began, compiled = time.monotonic(), cluster.compiler_cpu_s()
@@ -187,12 +200,12 @@ class Runner:
         sides = self.sides(row, pair)
         if "kafka" in sides and not row.kills:
             with contextlib.suppress(Failed, NotRun):  # reported with Kafka's measurement
-                self.warm_kafka(row.nodes)  # now, so that the runs of the pair follow each other
+                self.warm_kafka(row)  # now, so that the runs of the pair follow each other
         for side in sides:
             yield self.measure(row, side, pair)
 
     def run(self) -> Generator[Result, None, None]:
-        for _, group in itertools.groupby(self.plan.rows, lambda row: (row.nodes, row.kills)):
+        for _, group in itertools.groupby(self.plan.rows, lambda row: (row.nodes, row.kills, row.nodes > 1 and row.tls)):
             self.kafka_error = None
             try:
                 for pair, row in itertools.product(range(1, self.plan.pairs + 1), group):

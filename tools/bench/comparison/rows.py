@@ -4,8 +4,17 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from comparison import client_workloads, controls, linked, streams, tiered, workloads
+from comparison import (
+    client_workloads,
+    controls,
+    deployed,
+    linked,
+    streams,
+    tiered,
+    workloads,
+)
 from comparison.clusters import Cluster, WeirCluster
+from comparison.deployed import PARTITIONS, java_clients, librdkafka
 from comparison.loads import Figures
 from comparison.slow_disks import CappedDisk, SlowFollower
 from comparison.workloads import KB_16, MB_1, Size
@@ -36,6 +45,7 @@ class Row:
     control: Control | None = None
     cluster: type[WeirCluster] = WeirCluster  # with any other, Kafka is not measured
     kills: bool = False  # Kafka needs a cluster of its own
+    tls: bool = False
     default: bool = True
 
 
@@ -49,6 +59,7 @@ READS = BULK | {"read": Figure("Bytes from disk per byte")}
 REQUESTS = {"requests_per_s": Figure("Requests/s", HIGHER), "cpu_us": Figure("CPU µs/request", LOWER), "p99_ms": Figure("p99, ms")}
 RECORDS = {"cpu_us": Figure("CPU µs/record", LOWER), "p50_ms": Figure("Median, ms", LOWER), "p99_ms": Figure("p99, ms"),
            "p999_ms": Figure("p99.9, ms")}
+SERVICES = RECORDS | {"records_per_s": Figure("Records/s")}
 CLIENTS = {f"{side}_{key}": Figure(f"{side.capitalize()}, {figure.label}", figure.better) for side in ("producer", "consumer")
            for key, figure in BULK.items()} | {"cpu_s_per_gb": Figure("Both, CPU s/GB", LOWER)}
 GROUPS = {"cpu_s_per_gb": Figure("CPU s/GB", LOWER), "p99_alone_ms": Figure("Producers' p99 with one, ms"),
@@ -80,6 +91,15 @@ LINK_FAILOVER = {"command_s": Figure("The command, s"), "writable_s": Figure("Al
 DIRECT_READ = Control("direct read", controls.direct_read)
 
 ROWS = (
+    Row("services", "Services", 1, partial(deployed.services, librdkafka, PARTITIONS), SERVICES, tls=True),
+    Row("services-1000", "Services, 1,000 partitions", 1, partial(deployed.services, librdkafka, 1000), SERVICES, tls=True),
+    Row("bulk-lz4", "Bulk, lz4", 1, partial(deployed.one_producer, librdkafka, "lz4"), BULK, tls=True),
+    Row("bulk-zstd", "Bulk, zstd", 1, partial(deployed.one_producer, librdkafka, "zstd"), BULK, tls=True),
+    Row("java-services", "Services, Java", 1, partial(deployed.services, java_clients, PARTITIONS), SERVICES, tls=True),
+    Row("java-services-1000", "Services, Java, 1,000 partitions", 1, partial(deployed.services, java_clients, 1000), SERVICES, tls=True,
+        default=False),
+    Row("java-bulk", "Bulk, Java, lz4", 1, partial(deployed.one_producer, java_clients, "lz4"), BULK, tls=True),
+    Row("java-copy", "Exactly-once copy, Java", 1, deployed.copy_loop, BULK, tls=True),
     Row("small", "100-byte requests", 1, workloads.small_requests, REQUESTS),
     Row("small-fsync", "100-byte requests, Kafka syncs", 1, partial(workloads.small_requests, topic_options=("-c", "flush.messages=1")),
         REQUESTS, default=False),
@@ -88,6 +108,7 @@ ROWS = (
     Row("1m", "1 MB batches", 1, partial(workloads.batches, MB_1, 16), BATCHES),
     Row("read-16k", "First read of 16 KB batches", 1, partial(workloads.first_read, KB_16), READS, DIRECT_READ),
     Row("read-1m", "First read of 1 MB batches", 1, partial(workloads.first_read, MB_1), READS, DIRECT_READ),
+    Row("read-tls", "First read of 16 KB batches, TLS", 1, workloads.first_read_with_tls, READS, tls=True),
     Row("fetch", "Repeated reads of 16 KB batches", 1, workloads.repeated_read, BULK),
     Row("latency", "1,000 records/s", 1, workloads.single_records, RECORDS),
     Row("java", "Kafka's perf tests", 1, client_workloads.perf_tests, CLIENTS),
@@ -107,6 +128,7 @@ ROWS = (
     Row("link-idle", "Link: idle partitions", 1, linked.idle, {"cpu_percent": Figure("CPU, % of a core")}, cluster=linked.Linked,
         default=False),
     Row("link-failover", "Link: failover", 1, linked.failover, LINK_FAILOVER, cluster=linked.Linked, default=False),
+    Row("services-3", "3 nodes: services", 3, partial(deployed.services, librdkafka, PARTITIONS), SERVICES, tls=True),
     Row("small-3", "3 nodes: 100-byte requests", 3, workloads.small_requests, REQUESTS, default=False),
     Row("latency-3", "3 nodes: 1,000 records/s", 3, workloads.single_records, RECORDS, default=False),
     Row("16k-3", "3 nodes: 16 KB batches", 3, partial(workloads.batches, KB_16, 12), REPLICATED),
@@ -118,3 +140,6 @@ ROWS = (
     Row("link-failover-3", "3 nodes: failover of a link", 3, linked.failover, LINK_FAILOVER, cluster=linked.Linked, default=False),
     Row("failover", "3 nodes: {partitions:,} partitions", 3, workloads.failover, FAILOVER, kills=True, default=False),
 )
+# `--rows deployed` stands for these.
+DEPLOYED = ("services", "services-1000", "bulk-lz4", "bulk-zstd", "java-services", "java-bulk", "java-copy", "16k-capped", "read-16k",
+            "read-tls", "services-3", "small-3", "16k-3", "1m-3")

@@ -21,10 +21,12 @@ class WarmKafka(KafkaCluster):
         """With a folder, start() takes over the Kafka that runs there, and release() leaves it running."""
         super().__init__(nodes, folder=folder)
         self.detached, self.warm = folder is not None, False
+        self.rehearsed: list[str] = []  # the rows with TLS that have had their own warm-up
 
     def save(self) -> None:
         if self.detached:
-            (self.folder / STATE).write_text(json.dumps({"pid": self.processes[1].pid, "address": self.addresses[1], "warm": self.warm}))
+            (self.folder / STATE).write_text(json.dumps({"pid": self.processes[1].pid, "address": self.addresses[1], "warm": self.warm,
+                                                         "tls": self.tls_addresses[1], "rehearsed": self.rehearsed}))
 
     def take_over(self) -> bool:
         """False if the folder has no state of an earlier run."""
@@ -32,6 +34,7 @@ class WarmKafka(KafkaCluster):
             return False
         state = json.loads((self.folder / STATE).read_text())
         self.processes[1], self.addresses[1], self.warm = Inherited(state["pid"], self.properties(1)), state["address"], state["warm"]
+        self.tls_addresses[1], self.rehearsed = state["tls"], state["rehearsed"]
         return True
 
     def start_node(self, node: int) -> None:
@@ -46,7 +49,7 @@ class WarmKafka(KafkaCluster):
             return
         if self.processes:  # it has exited since
             self.close()
-            self.warm = False
+            self.warm, self.rehearsed = False, []
         self.folder.mkdir(parents=True, exist_ok=True)
         super().start()
 

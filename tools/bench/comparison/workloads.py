@@ -98,9 +98,13 @@ def fill(cluster: Cluster, batch_bytes: int, gb: float) -> str:
     return topic
 
 
-def first_read(batch_bytes: int, cluster: Cluster, size: Size) -> Figures:
-    got = generate(cluster, "scan", fill(cluster, batch_bytes, size.gb(FIRST_READ_GB_PER_S)), connections=8)
+def first_read(batch_bytes: int, cluster: Cluster, size: Size, tls_port: int = 0) -> Figures:
+    got = generate(cluster, "scan", fill(cluster, batch_bytes, size.gb(FIRST_READ_GB_PER_S)), connections=8, tls_port=tls_port)
     return bulk(got, "fetched") | {"read": per(got["read_bytes"], got["fetched_bytes"])}
+
+
+def first_read_with_tls(cluster: Cluster, size: Size) -> Figures:
+    return first_read(KB_16, cluster, size, tls_port=int(cluster.tls_addresses[1].rpartition(":")[2]))
 
 
 def repeated_read(cluster: Cluster, size: Size) -> Figures:
