@@ -67,7 +67,11 @@ struct partition {
     /* Bytes appended since the log was opened; of these, below the high watermark. */
     uint64_t appended_bytes, visible_bytes;
     struct traffic traffic;
-    int64_t followed_end;                         /* the high watermark as fetches were last told */
+    struct traffic_rate {
+        uint64_t since_us, bytes_before; /* the start of the current window; 0 in the first */
+        int64_t per_second;              /* in the previous window */
+    } traffic_rate;                      /* broker/partition/traffic.h */
+    int64_t followed_end;                /* the high watermark as fetches were last told */
     struct partition_mark marks[PARTITION_MARKS]; /* what lies between the two; in order */
     int mark_count;
     int32_t image_epoch, image_leader_epoch; /* of the partition, in the image that it follows */
