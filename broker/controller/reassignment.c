@@ -9,6 +9,7 @@
 #include "broker/controller/reassignment.h"
 
 #include "broker/core/node.h"
+#include "broker/image/balancer_intents.h"
 #include "broker/replica/replica_id.h"
 
 struct replicas {
@@ -111,7 +112,8 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
     for (int32_t i = 0; i < r->count; i++) {
         const struct image_broker *b = image_host_find(metadata_draft(m), r->brokers[i]);
 
-        if (b == NULL) {
+        if (b == NULL &&
+            !(r->is_of_balancer && find(&r->topic->partitions[r->partition], r->brokers[i]) >= 0)) {
             *message = arena_format(arena, "Broker %d is not registered.", r->brokers[i]);
             return KAFKA_INVALID_REPLICA_ASSIGNMENT;
         }
@@ -123,24 +125,40 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
     return KAFKA_NONE;
 }
 
-/* Sets the target to the replicas from before the current reassignment. Returns false if none is in progress. */
-static bool back(const struct image_partition *p, int32_t brokers[PARTITION_REPLICA_COUNT_MAX],
-                 struct reassignment *r)
+bool reassignment_is_running(const struct image_partition *p)
 {
-    bool under_way = false;
-
-    r->brokers = brokers;
-    r->count = 0;
-    for (int32_t i = 0; i < MIN(p->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
-        under_way = under_way || reassignment_adds(p, i) || reassignment_removes(p, i);
-        if (!reassignment_adds(p, i) && !is_unfinished(p, i)) {
-            brokers[r->count++] = p->replicas[i];
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (reassignment_adds(p, i) || reassignment_removes(p, i)) {
+            return true;
         }
     }
-    return under_way;
+    return false;
 }
 
-static int32_t count_now(const struct image_partition *p)
+int32_t reassignment_previous(const struct image_partition *p,
+                              int32_t out[PARTITION_REPLICA_COUNT_MAX])
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < MIN(p->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
+        if (!reassignment_adds(p, i) && !is_unfinished(p, i)) {
+            out[count++] = p->replicas[i];
+        }
+    }
+    return count;
+}
+
+void reassignment_disown(struct metadata *m, const struct image_topic *topic, int32_t partition)
+{
+    const struct balancer_move_record removal = {
+        .topic_id = topic->id, .partition = partition, .removed = true, .reason = BYTES("")};
+
+    if (image_balancer_move(metadata_draft(m), topic->id, partition) != NULL) {
+        metadata_put_record(m, &balancer_move_record_message, &removal);
+    }
+}
+
+int32_t reassignment_target_count(const struct image_partition *p)
 {
     int32_t count = 0;
 
@@ -159,16 +177,20 @@ enum kafka_error reassignment_put(struct metadata *m, const struct reassignment 
     struct reassignment target = *r;
     int32_t brokers[PARTITION_REPLICA_COUNT_MAX];
 
-    if (r->brokers == NULL && !back(old, brokers, &target)) {
-        return KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
+    if (r->brokers == NULL) {
+        if (!reassignment_is_running(old)) {
+            return KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
+        }
+        target.brokers = brokers;
+        target.count = reassignment_previous(old, brokers);
     }
     enum kafka_error error = check(m, &target, arena, message);
     if (error != KAFKA_NONE) {
         return error;
     }
-    if (r->keep_count && target.count != count_now(old)) {
+    if (r->keep_count && target.count != reassignment_target_count(old)) {
         *message = arena_format(arena, "The replication factor is changed from %d to %d",
-                                count_now(old), target.count);
+                                reassignment_target_count(old), target.count);
         return KAFKA_INVALID_REPLICATION_FACTOR;
     }
     if (!plan(m, &target, old, &to)) {
@@ -181,6 +203,9 @@ enum kafka_error reassignment_put(struct metadata *m, const struct reassignment 
     now.replica_count = to.count;
     if (!same(old, &to)) {
         metadata_put_partition_change(m, r->topic, r->partition, &now);
+    }
+    if (!r->is_of_balancer) {
+        reassignment_disown(m, r->topic, r->partition);
     }
     return KAFKA_NONE;
 }

@@ -4,6 +4,7 @@
 #include "schema/alter_partition_reassignments.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/pins.h"
 #include "broker/controller/reassignment.h"
 
 struct reassignments {
@@ -34,6 +35,25 @@ static void reassign_one(struct metadata *m, struct reassignments *a,
     out->error_code = reassignment_put(m, &r, a->rq->arena, &out->error_message);
 }
 
+/* A cancellation pins the partition too, or the balancer would start the same move again. */
+static void pin_reassigned(struct metadata *m,
+                           const struct alter_partition_reassignments_response_topic *out)
+{
+    const struct image_topic *topic = access_checked_topic(metadata_draft(m), out->name);
+
+    if (topic == NULL) {
+        return;
+    }
+    struct pins_edit pins = pins_begin(m, topic->id, topic->partition_count);
+
+    for (int32_t i = 0; i < out->partitions.len; i++) {
+        if (out->partitions.at[i].error_code == KAFKA_NONE) {
+            pins_add(&pins, out->partitions.at[i].partition_index);
+        }
+    }
+    pins_end(&pins);
+}
+
 static void decide_reassignments(struct metadata *m, struct metadata_change *change)
 {
     struct reassignments *a = CONTAINER_OF(change, struct reassignments, change);
@@ -43,6 +63,9 @@ static void decide_reassignments(struct metadata *m, struct metadata_change *cha
 
         for (int32_t j = 0; j < out->partitions.len; j++) {
             reassign_one(m, a, &a->in->topics.at[i], &out->partitions.at[j], j);
+        }
+        if (!a->rq->caller.is_node) {
+            pin_reassigned(m, out);
         }
     }
 }

@@ -7,6 +7,8 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/names.h"
+#include "broker/controller/pins.h"
+#include "broker/controller/reassignment.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
 #include "broker/image/cluster_links.h"
@@ -87,13 +89,13 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
     if (!count_ok(topic, in, out, g->rq->arena)) {
         return;
     }
-    topic_plan_partitions(
-        &plan, metadata_draft(m),
-        &(struct partition_plan){.topic = topic,
-                                 .count = in->count,
-                                 .replication_factor = topic->partitions[0].replica_count,
-                                 .assignments = rows_of(in, g->rq->arena)},
-        g->rq->arena);
+    topic_plan_partitions(&plan, metadata_draft(m),
+                          &(struct partition_plan){.topic = topic,
+                                                   .count = in->count,
+                                                   .replication_factor = reassignment_target_count(
+                                                       &topic->partitions[0]),
+                                                   .assignments = rows_of(in, g->rq->arena)},
+                          g->rq->arena);
     topic_plan_check_memory(&plan, m, g->rq->arena);
     if (plan.error == KAFKA_NONE &&
         !quota_admits_mutation(metadata_core(m), g->rq, plan.topic.partition_count)) {
@@ -103,6 +105,9 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
     refuse_create_partitions(out, plan.error, plan.message);
     if (plan.error == KAFKA_NONE && !g->in->validate_only) {
         metadata_put_partitions(m, topic, plan.topic.partitions, plan.topic.partition_count);
+        if (in->assignments.len > 0) {
+            pins_put_from(m, topic->id, topic->partition_count, in->count);
+        }
     }
 }
 

@@ -9,6 +9,7 @@
 
 #include "broker/controller/dead_letter_topics.h"
 #include "broker/controller/names.h"
+#include "broker/controller/pins.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
 #include "broker/image/describe_config.h"
@@ -92,6 +93,9 @@ static void create_one(struct metadata *m, struct creation *c, int32_t at)
     describe(c->rq, &plan, out);
     if (!c->in->validate_only) {
         out->topic_id = metadata_put_topic(m, &plan.topic);
+        if (in->assignments.len > 0) {
+            pins_put_from(m, out->topic_id, 0, plan.topic.partition_count);
+        }
     }
 }
 

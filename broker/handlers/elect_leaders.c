@@ -8,6 +8,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/unclean_election.h"
+#include "broker/image/balancer_intents.h"
 #include "broker/image/leaders.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/leadership.h"
@@ -52,6 +53,9 @@ static void elect_one(struct metadata *m, const struct election *e, const struct
     } else if (leader < 0 || first == NULL || !image_broker_is_live(first)) {
         refuse_election(out, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE,
                         BYTES("The preferred replica is offline, or the partition has no leader."));
+    } else if (image_in_maintenance(metadata_draft(m), first->id)) {
+        refuse_election(out, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE,
+                        BYTES("The broker of the preferred replica is in maintenance."));
     } else {
         now.leader = now.replicas[0];
         now.leader_epoch++;

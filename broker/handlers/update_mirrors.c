@@ -6,6 +6,7 @@
 #include "schema/update_mirrors.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/reassignment.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/links/link_change.h"
 #include "broker/links/link_truncation.h"
@@ -105,7 +106,8 @@ static bool grow(struct update *u, const struct image_topic *topic, int32_t coun
         &plan, current(u),
         &(struct partition_plan){.topic = topic,
                                  .count = MIN(count, topic->partition_count + TOPIC_PARTITIONS_MAX),
-                                 .replication_factor = topic->partitions[0].replica_count},
+                                 .replication_factor =
+                                     reassignment_target_count(&topic->partitions[0])},
         u->rq->arena);
     if (!admit(u, &plan, topic->name)) {
         return false;

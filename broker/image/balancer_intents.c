@@ -1,4 +1,7 @@
-/* broker/image/balancer_intents.c: lookups in the balancer's record sets. */
+/* broker/image/balancer_intents.c: lookups in the balancer's record sets.
+ *
+ * Below feature level 6 the sets are empty.
+ */
 #include "broker/image/balancer_intents.h"
 
 #include <limits.h>

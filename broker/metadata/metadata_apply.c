@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/image/features.h"
+#include "broker/metadata/balancer_records.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/metadata/link_records.h"
 #include "broker/metadata/metadata_state.h"
@@ -91,6 +92,8 @@ static enum err apply_broker_change(struct metadata_applier *a, const void *reco
 
 static enum err apply_broker_removal(struct metadata_applier *a, const void *record)
 {
+    balancer_node_removal_apply(a->edit,
+                                ((const struct unregister_broker_record *)record)->broker_id);
     return broker_removal_apply(a->edit, record);
 }
 
@@ -343,6 +346,10 @@ static const struct metadata_kind {
     {&forwarding_record_message, FEATURE_LEVEL_4, apply_forwarding, NULL},
     {&deleted_queue_record_message, FEATURE_LEVEL_5, apply_deleted_queue, NULL},
     {&access_key_record_message, FEATURE_LEVEL_4, apply_access_key, NULL},
+    {&balancer_record_message, FEATURE_LEVEL_6, balancer_record_apply, metadata_state_balancer},
+    {&balancer_intent_record_message, FEATURE_LEVEL_6, intent_record_apply, NULL},
+    {&balancer_move_record_message, FEATURE_LEVEL_6, move_record_apply, NULL},
+    {&pinned_partitions_record_message, FEATURE_LEVEL_6, pins_record_apply, NULL},
     {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
      metadata_state_producer_ids},
 };

@@ -74,7 +74,8 @@ struct metadata {
             logged_limit; /* id of the node that the log last named as preventing a higher level */
         /* The levels from weir.initial.features; -1 for a feature that is not listed. */
         int16_t initial[KAFKA_FEATURE_COUNT];
-        bool began_empty; /* a single node that started with an empty log */
+        bool had_no_metadata; /* at startup, as a single node or in a cluster */
+        bool began_empty;     /* a single node that started with an empty log */
         bool under_way;
         bool
             unlogged; /* on a single node: the image has a level that is not yet in the metadata log */

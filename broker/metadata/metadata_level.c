@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "broker/core/node.h"
+#include "broker/image/balancer_intents.h"
 #include "broker/image/features.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_internal.h"
@@ -67,6 +68,16 @@ static bool is_due(const struct metadata *m)
            image_feature_level(m->draft) < supported_by_all(m->core, m->draft);
 }
 
+/* Is this the first level of a cluster that has just formed? Clients may have created topics before the last node registered. */
+static bool is_first_level(const struct metadata *m)
+{
+    if (m->level.unlogged) {
+        return m->level.had_no_metadata;
+    }
+    return image_feature_level(m->draft) == 0 &&
+           (m->level.had_no_metadata || image_topic_count(m->draft) == 0);
+}
+
 static void decide(struct metadata *m, struct metadata_change *change)
 {
     (void)change;
@@ -75,6 +86,12 @@ static void decide(struct metadata *m, struct metadata_change *change)
 
         metadata_store_old_reservations(m);
         metadata_write_feature(&m->writer, WEIR_FEATURE_LEVEL, level);
+        if (level >= FEATURE_LEVEL_6 && is_first_level(m)) {
+            struct balancer_record balancer = image_balancer(m->draft);
+
+            balancer.is_new_cluster = true;
+            metadata_put_record(m, &balancer_record_message, &balancer);
+        }
     }
 }
 
@@ -143,6 +160,7 @@ void metadata_level_add_initial(struct metadata *m)
 static enum err open_initial(struct metadata *m, struct image_edit *edit)
 {
     TRY(features_initial(m->core->config, m->level.initial));
+    m->level.had_no_metadata = plog_end(m->replica.log) == 0;
     m->level.began_empty = !replica_is_replicated(&m->replica) && plog_end(m->replica.log) == 0;
     for (enum kafka_feature f = GROUP_VERSION_FEATURE; f < KAFKA_FEATURE_COUNT; f++) {
         if (m->level.began_empty && m->level.initial[f] >= 0) {

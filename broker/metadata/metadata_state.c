@@ -140,6 +140,14 @@ void metadata_state_sqs(struct snapshot_output *out)
     add_set(out, RECORDS_ACCESS_KEY);
 }
 
+void metadata_state_balancer(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_BALANCER);
+    add_set(out, RECORDS_INTENT);
+    add_set(out, RECORDS_MOVE);
+    add_set(out, RECORDS_PINS);
+}
+
 static void add_schema_change(struct snapshot_output *out, const struct schema_change *change)
 {
     union schema_records record;

@@ -36,4 +36,5 @@ void metadata_state_links(struct snapshot_output *out);
 void metadata_state_sqs(struct snapshot_output *out);
 /* The whole schema store. */
 void metadata_state_schemas(struct snapshot_output *out);
+void metadata_state_balancer(struct snapshot_output *out);
 void metadata_state_producer_ids(struct snapshot_output *out);

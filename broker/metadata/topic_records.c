@@ -9,6 +9,7 @@
 #include "broker/image/config_view.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/queue_defaults.h"
+#include "broker/metadata/balancer_records.h"
 #include "broker/metadata/link_records.h"
 #include "broker/metadata/partition_record.h"
 #include "broker/metadata/sqs_records.h"
@@ -275,6 +276,7 @@ enum err topic_removal_apply(struct metadata_applier *a, const void *record)
     sqs_topic_removal_apply(a->edit, r->topic_id);
     image_edit_topic_remove(a->edit, r->topic_id);
     mirror_removal_apply(a->edit, r->topic_id);
+    balancer_topic_removal_apply(a->edit, r->topic_id);
     const struct restored_topic_record probe = {.topic_id = r->topic_id};
 
     if (image_record_find(image_edit_image(a->edit), RECORDS_RESTORED_TOPIC, &probe) != NULL) {

@@ -6,6 +6,8 @@
  * FENCED   A broker that has lost only its link to the controller never learns that it is fenced. Its followers do, and request
  *          leadership from it. A request carries the sender's metadata version, and is ignored if that is older than the receiver's.
  *          Otherwise two nodes could keep taking a partition from each other.
+ * MAINTENANCE  A broker in maintenance gives away each leadership that another replica can take, also one that it wins later. It
+ *          stays the preferred leader, and gets the leaderships back when the maintenance ends.
  * FORMAT   PEER_LEADERSHIP: i64 metadata version, u64 replica id of the sender.
  * CORE     Everything runs on the partition's core.
  */
@@ -14,6 +16,7 @@
 #include "broker/config/config.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
+#include "broker/image/balancer_intents.h"
 #include "broker/partition/partition_observer.h"
 #include "protocol/wire.h"
 
@@ -53,10 +56,16 @@ static bool keeps_up(const struct partition *p, uint64_t id)
     return replica_sync_has(&sync, id);
 }
 
+static bool can_take(const struct partition *p, uint64_t id, bool leader_must_go)
+{
+    return replica_node(id) != p->core->node->broker_id && keeps_up(p, id) &&
+           replica_is_eligible(&p->replica, id, leader_must_go) &&
+           (leader_must_go || !image_in_maintenance(p->core->image, replica_node(id)));
+}
+
 static void give_to(struct partition *p, uint64_t id, bool leader_must_go)
 {
-    if (replica_node(id) != p->core->node->broker_id && keeps_up(p, id) &&
-        replica_is_eligible(&p->replica, id, leader_must_go) && !observers_hold_transfer(p, id)) {
+    if (can_take(p, id, leader_must_go) && !observers_hold_transfer(p, id)) {
         replica_transfer_leadership(&p->replica, id);
     }
 }
@@ -140,6 +149,47 @@ void leadership_follow(struct partition *p, const struct image_partition *now)
     }
 }
 
+/* ---- maintenance ---- */
+
+/* Returns the metadata of a replicated partition that this replica leads, and otherwise NULL. */
+static const struct image_partition *led_partition(const struct partition *p)
+{
+    const struct image_topic *topic =
+        replica_is_replicated(&p->replica) && p->replica.role.serving
+            ? image_topic_by_id(p->core->partitions.followed, p->key.topic_id)
+            : NULL;
+
+    return topic == NULL || p->key.partition >= topic->partition_count
+               ? NULL
+               : &topic->partitions[p->key.partition];
+}
+
+static void give_away(struct partition *p)
+{
+    const struct image_partition *now = led_partition(p);
+
+    for (int32_t i = 0; now != NULL && i < now->replica_count; i++) {
+        if (!is_fenced(p->core->image, now->replicas[i]) &&
+            can_take(p, image_replica_id(now, i), false)) {
+            give_to(p, image_replica_id(now, i), false);
+            return;
+        }
+    }
+}
+
+static void give_back(struct core *c, int32_t node)
+{
+    map_for_each(&c->partitions.by_key, link)
+    {
+        struct partition *p = CONTAINER_OF(link, struct partition, link);
+        const struct image_partition *now = led_partition(p);
+
+        if (now != NULL && now->replicas[0] == node) {
+            prefer(p);
+        }
+    }
+}
+
 /* ---- leaders that are fenced ---- */
 
 static bool is_fenced_but_alive(const struct core *c, int32_t node)
@@ -165,13 +215,14 @@ static void request_leadership(const struct partition *p)
 
 static void relieve_fenced(struct timer *t);
 
-/* The timer runs only while some broker is fenced and alive. */
+/* The timer runs only while some broker is fenced and alive, or this one is in maintenance. */
 static void watch_fenced(struct core *c, uint64_t delay_us)
 {
     struct timer *t = &c->partitions.fenced_leadership_timer;
+    const bool in_maintenance = image_in_maintenance(c->image, c->node->broker_id);
 
     for (int32_t i = 0; !timer_pending(t) && i < image_broker_count(c->image); i++) {
-        if (is_fenced_but_alive(c, image_broker_at(c->image, i)->id)) {
+        if (in_maintenance || is_fenced_but_alive(c, image_broker_at(c->image, i)->id)) {
             t->fire = relieve_fenced;
             core_timer(c, t, delay_us);
         }
@@ -181,14 +232,17 @@ static void watch_fenced(struct core *c, uint64_t delay_us)
 static void relieve_fenced(struct timer *t)
 {
     struct core *c = CONTAINER_OF(t, struct core, partitions.fenced_leadership_timer);
+    const bool in_maintenance = image_in_maintenance(c->image, c->node->broker_id);
 
     if (registration_is_active(c) && image_allows(c->image, FEATURE_LEVEL_1)) {
         map_for_each(&c->partitions.by_key, link)
         {
-            const struct partition *p = CONTAINER_OF(link, struct partition, link);
+            struct partition *p = CONTAINER_OF(link, struct partition, link);
 
             if (is_fenced_but_alive(c, p->replica.role.leader)) {
                 request_leadership(p);
+            } else if (in_maintenance) {
+                give_away(p);
             }
         }
     }
@@ -207,6 +261,9 @@ void leadership_image_changed(struct core *c, const struct image *old)
         const struct image_broker *before = image_broker_at(old, i);
 
         delay_us = !before->fenced && is_fenced_but_alive(c, before->id) ? 0 : delay_us;
+        if (image_in_maintenance(old, before->id) && !image_in_maintenance(c->image, before->id)) {
+            give_back(c, before->id);
+        }
     }
     watch_fenced(c, delay_us);
 }

@@ -28,6 +28,22 @@ void traffic_fetched(struct partition *p, size_t bytes, int64_t records)
     p->core->stats.fetched_records += (uint64_t)records;
 }
 
+int64_t traffic_per_second(struct partition *p)
+{
+    enum { WINDOW_SECONDS_MIN = 60 };
+    struct traffic_rate *rate = &p->traffic_rate;
+    const uint64_t total = p->traffic.produced_bytes + p->traffic.fetched_bytes;
+    const uint64_t seconds = (p->core->now_us - MAX(rate->since_us, p->opened_us)) / US_PER_S;
+
+    if (seconds >= WINDOW_SECONDS_MIN) {
+        *rate =
+            (struct traffic_rate){.since_us = p->core->now_us,
+                                  .bytes_before = total,
+                                  .per_second = (int64_t)((total - rate->bytes_before) / seconds)};
+    }
+    return rate->since_us == 0 ? (int64_t)(total / WINDOW_SECONDS_MIN) : rate->per_second;
+}
+
 void traffic_add(struct traffic *sum, const struct traffic *more)
 {
     sum->produced_bytes += more->produced_bytes;

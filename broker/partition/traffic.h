@@ -13,6 +13,8 @@
 void traffic_produced(struct partition *p, size_t bytes, int64_t records);
 void traffic_fetched(struct partition *p, size_t bytes, int64_t records);
 void traffic_add(struct traffic *sum, const struct traffic *more);
+/* Returns the recent bytes per second, produced and fetched. Calls divide the time into windows of at least a minute. */
+int64_t traffic_per_second(struct partition *p);
 
 /* Saves the counts of a replica that leaves this node while its topic remains. If memory runs out, they are lost. */
 void traffic_keep(const struct partition *p);

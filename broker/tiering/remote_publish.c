@@ -5,6 +5,7 @@
  *
  * A manifest allows local deletion, so the owner file and the folder are checked first. A retry with the same range and settings keeps its revision.
  */
+#include "broker/controller/reassignment.h"
 #include "broker/tiering/tiered_log.h"
 #include "storage/plog_producers.h"
 #include "storage/producers/spill.h"
@@ -122,7 +123,8 @@ static void write_manifest(struct remote_job *j)
                                 .topic_name = topic->name,
                                 .folder_id = j->folder->folder_id,
                                 .partition_count = topic->partition_count,
-                                .replica_count = topic->partitions[p->key.partition].replica_count,
+                                .replica_count =
+                                    reassignment_target_count(&topic->partitions[p->key.partition]),
                                 .configs = topic->configs,
                                 .config_count = topic->config_count};
 

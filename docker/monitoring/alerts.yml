@@ -55,6 +55,14 @@ groups:
           summary: "Partitions with an out-of-sync replica: {{ $value }}."
           runbook_url: docs/monitoring.md#weirunderreplicatedpartitions
 
+      - alert: WeirBalancerStalled
+        expr: max by (job) (weir_balancer_stalled) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The balancer has work that makes no progress."
+          runbook_url: docs/monitoring.md#weirbalancerstalled
+
   - name: weir-storage
     rules:
       - alert: WeirMemoryAlmostFull

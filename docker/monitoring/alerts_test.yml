@@ -167,6 +167,20 @@ tests:
               summary: "The disk of n1 has 5% free."
               runbook_url: docs/monitoring.md#weirdiskalmostfull
 
+  - interval: 1m
+    input_series:
+      - {series: 'weir_balancer_stalled{job="a", instance="n1"}', values: 0x9 1x20}
+      - {series: 'weir_balancer_stalled{job="b", instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirBalancerStalled, eval_time: 15m, exp_alerts: []}
+      - alertname: WeirBalancerStalled
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: "The balancer has work that makes no progress."
+              runbook_url: docs/monitoring.md#weirbalancerstalled
+
   # It keeps firing while retention frees a little space again and again.
   - interval: 1m
     input_series:
