@@ -59,6 +59,14 @@ static void detect_outage(struct node_watch *w, const struct image *image)
                    w->down_count * OUTAGE_ONE_IN >= w->down_count + up_count;
 }
 
+/* Such a node may still serve the old quorum, and have records that the others lack. Only an operator may give it up. */
+static bool is_absent_since_rebuild(const struct image *image, int32_t id)
+{
+    const struct image_broker *b = image_broker_find(image, id);
+
+    return b != NULL && uuid_is_zero(b->incarnation);
+}
+
 bool node_watch_update(struct node_watch *w, const struct image *image, uint64_t now_us)
 {
     const struct node_watch old = *w;
@@ -77,7 +85,8 @@ bool node_watch_update(struct node_watch *w, const struct image *image, uint64_t
                            image_partition_count(image) > 0;
 
         n->down_since_us = stays_down ? was->down_since_us : now_us;
-        n->is_excused = w->is_outage || image_in_maintenance(image, n->id);
+        n->is_excused = w->is_outage || image_in_maintenance(image, n->id) ||
+                        is_absent_since_rebuild(image, n->id);
         n->has_joined =
             (joins || was->has_joined) && image_node_intent(image, BALANCER_ADD, n->id) == NULL;
         w->joined_us = joins ? now_us : w->joined_us;

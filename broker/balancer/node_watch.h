@@ -15,7 +15,7 @@ struct watched_node {
     bool has_joined; /* it came up without replicas, and no intent has given it its share yet */
     /* When it went down. Maintenance and an outage restart the count when they end. */
     uint64_t down_since_us;
-    bool is_excused; /* in maintenance, or during an outage */
+    bool is_excused; /* in maintenance, during an outage, or not back since `weir raft recover` */
 };
 
 struct node_watch {

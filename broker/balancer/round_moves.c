@@ -85,7 +85,8 @@ static struct obstacle obstacle_of(const struct round *r, const struct planner_p
                                      seen->now_us - watched->down_since_us >=
                                          seen->settings.grace_us};
         }
-        if (disk_exceeds(n, 0, 90)) {
+        if (n->capacity > 0 &&
+            planner_pauses_copies(n->capacity, n->free, seen->settings.disk_percent)) {
             return (struct obstacle){
                 arena_format(r->arena, "the disk of node %d is too full", n->id), true};
         }
