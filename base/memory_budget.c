@@ -11,6 +11,7 @@
 enum {
     LEFT_FREE_PART = 8,          /* a kind leaves 1/8 of the available memory to the others */
     UNGUARANTEED_PERMILLE = 419, /* what the minimums of the buffer kinds leave, less rounding */
+    SMALL_PART = 8,              /* of state_bytes: the room of the small kinds */
     PRODUCERS_PART = 16, /* of state_bytes: what producers may use however large other state is */
     /* Each core may hold two unused chunks per kind. That wastes up to 0.2 % of the pool for a kind of state, and
      * 0.8 % for a kind of buffer. */
@@ -32,6 +33,8 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     [MEMORY_GROUPS] = {"groups", 15, "new groups and members are refused"},
     /* Committed offsets and their metadata. */
     [MEMORY_OFFSETS] = {"offsets", 15, "commits for new partitions are refused"},
+    /* Settings, ACLs, users, quotas, and the definitions of queues and links. */
+    [MEMORY_METADATA] = {"metadata", 3, "new settings, ACLs, users, quotas and queues are refused"},
     /* The delivery state of share groups and queues. */
     [MEMORY_QUEUES] = {"queues", 15,
                        "new share groups are refused, and queues deliver fewer records at a time"},
@@ -66,6 +69,8 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     [MEMORY_REPLICATION] = {"replication", 50, "replication slows down"},
     /* The key maps of compaction. */
     [MEMORY_COMPACTION] = {"compaction", 30, "compaction needs more passes"},
+    /* Parsed schemas, and the records that are being validated against them. */
+    [MEMORY_VALIDATION] = {"validation", 0, "large records are validated one at a time"},
 };
 
 const struct memory_kind_info *memory_kind_info(enum memory_kind kind)
@@ -143,6 +148,35 @@ size_t memory_budget_state_counted(const struct memory_budget *b)
     return bytes;
 }
 
+static size_t large_state(const struct memory_budget *b)
+{
+    size_t bytes = 0;
+
+    for (enum memory_kind k = 0; is_state(k); k++) {
+        size_t used = counted(b, k);
+
+        bytes += used > b->state_bytes / SMALL_PART ? used : 0;
+    }
+    return bytes;
+}
+
+size_t memory_budget_state_promised(const struct memory_budget *b)
+{
+    size_t promised = large_state(b) + b->state_bytes / SMALL_PART;
+    size_t used = memory_budget_state_counted(b);
+
+    return MAX(promised, used);
+}
+
+/* Returns what the other small kinds leave of their common room. Near the ceiling, half of the free memory stays for buffers. */
+static size_t small_room(const struct memory_budget *b, enum memory_kind kind)
+{
+    size_t most = b->state_bytes / SMALL_PART, large = large_state(b), own = counted(b, kind);
+    size_t others = less(memory_budget_state_counted(b), large + (own > most ? 0 : own));
+
+    return less(MIN(most, less(b->ceiling_bytes, large) / 2), others);
+}
+
 static size_t all_used(const struct memory_budget *b)
 {
     size_t bytes = 0;
@@ -182,6 +216,11 @@ static size_t limit_of(const struct memory_budget *b, enum memory_kind kind, boo
     /* Waiting fetches need a second to give memory back, so they leave half to the buffers that cannot wait. */
     size_t available = less(pool, others) / (kind == MEMORY_WAITING_FETCHES ? 2 : 1);
 
+    if (is_state(kind) && available < pool / SMALL_PART) {
+        size_t room = small_room(b, kind);
+
+        available = MAX(available, room);
+    }
     return MAX(available - available / LEFT_FREE_PART, b->minimum_bytes[kind]);
 }
 

@@ -5,6 +5,8 @@
  *          waits for buffers: when state grows, the limits of the buffers fall.
  * LIMITS   A kind may always use its guaranteed minimum. Beyond that it may use 7/8 of what the other kinds leave. So the largest kind
  *          is full first, and smaller kinds can still grow. Their growth lowers the limit of the largest, which evicts if it can.
+ * SMALL    A kind of state is *small* while it uses at most 1/8 of state_bytes. The small kinds can always share that much, even if
+ *          stored state has taken the large ones beyond state_bytes. Only `ceiling_bytes` overrides this.
  * SPILLING Producers may use all that other state leaves of memory_budget_safe_bytes(), because they move to disk when it grows. Only
  *          their *pinned* bytes, which cannot move, lower the limits of other state.
  * ACCOUNTS A thread counts its bytes of one kind in an account; a core has c->memory[kind]. An account belongs to one thread at a time.
@@ -24,6 +26,7 @@ enum memory_kind {
     MEMORY_TRANSACTIONS,
     MEMORY_GROUPS,
     MEMORY_OFFSETS,
+    MEMORY_METADATA,
     MEMORY_QUEUES,
     MEMORY_DEDUPLICATION,
     MEMORY_SESSIONS,
@@ -40,6 +43,7 @@ enum memory_kind {
     MEMORY_JOURNAL,
     MEMORY_REPLICATION,
     MEMORY_COMPACTION,
+    MEMORY_VALIDATION,
     MEMORY_KIND_COUNT,
     MEMORY_STATE_KIND_COUNT = MEMORY_REQUESTS,
 };
@@ -74,6 +78,8 @@ size_t memory_budget_used(const struct memory_budget *b, enum memory_kind kind);
 size_t memory_budget_state_used(const struct memory_budget *b);
 /* Returns the part of memory_budget_state_used() that counts towards state_bytes. */
 size_t memory_budget_state_counted(const struct memory_budget *b);
+/* Like memory_budget_state_counted(), but includes the unused room of the small kinds. */
+size_t memory_budget_state_promised(const struct memory_budget *b);
 /* Returns the most state that leaves enough for the buffers of a busy node. */
 size_t memory_budget_safe_bytes(const struct memory_budget *b);
 /* Returns what state and buffers leave of ceiling_bytes. */

@@ -14,7 +14,9 @@
 #include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/core/spare_memory.h"
+#include "broker/metadata/metadata_memory.h"
 #include "broker/metrics/memory_report.h"
+#include "broker/security/acl_index.h"
 #include "storage/store.h"
 
 enum {
@@ -37,6 +39,11 @@ static void measure(struct core *c)
     size_t count = c->partitions.by_key.len;
 
     c->memory[MEMORY_SCHEMAS].bytes = (size_t)c->stats.registry_bytes;
+    if (c->metadata != NULL && metadata_draft(c->metadata) != NULL) {
+        metadata_memory_count(c->metadata);
+        /* Builds the index early, because otherwise every core might build a copy at once. */
+        (void)acl_index_of(metadata_draft(c->metadata));
+    }
     if (c->store != NULL) {
         c->memory[MEMORY_PARTITIONS].bytes =
             count * (MEMORY_PARTITION_BYTES - INDEX_BYTES_MIN) +
@@ -112,7 +119,7 @@ static size_t cache_limit(struct core *c, size_t share)
     size_t cores = (size_t)c->node->core_count, own = c->memory[MEMORY_LOG_CACHE].bytes;
     size_t used = memory_budget_used(b, MEMORY_LOG_CACHE);
     size_t all = MIN(share * cores, memory_budget_limit(b, MEMORY_LOG_CACHE));
-    size_t least = MAX(all / cores, memory_share_bytes_min(c->node->core_count));
+    size_t least = MAX(all / cores, MIN(share, memory_share_bytes_min(c->node->core_count)));
     size_t wanted = used <= all ? own + (all - used) / CACHE_LOAN_PART : own - MIN(own, used - all);
 
     if (used > (least + 2 * b->buffer_chunk_bytes) * cores) {

@@ -121,8 +121,15 @@ static void store_state(void *context, enum err e)
     struct core *c = context;
 
     if (e == OK) {
+        if (c->disk_why[0] != '\0') {
+            log_warn("disk recovered", "core=%d", c->index);
+        }
         c->disk_why[0] = '\0';
-        log_warn("disk recovered", "core=%d", c->index);
+    } else if (e == ERR_NOMEM) {
+        log_error("the kernel has no memory for a write",
+                  "core=%d detail=\"%s\" do=\"raise the container's memory; the write is retried\"",
+                  c->index, err_cause(e));
+        raft_groups_disk_refuses(c);
     } else {
         (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_cause(e));
         log_error("disk failed", "core=%d error=%s detail=\"%s\"", c->index, err_name(e),
@@ -266,6 +273,25 @@ static enum err logs_open(struct node *n)
     return OK;
 }
 
+/* The index of the journals stays in memory while the logs open. What does not fit in the room of the buffers counts as state, so that
+ * the logs move more of their producers to disk. */
+static enum err logs_open_charged(struct node *n)
+{
+    const size_t bytes = store_recover_bytes(n->recovery);
+    const size_t room = n->memory.total_bytes - memory_budget_safe_bytes(&n->memory);
+    struct memory_account buffer, state;
+
+    memory_account_open(&buffer, &n->memory, MEMORY_JOURNAL);
+    memory_account_open(&state, &n->memory, MEMORY_PARTITIONS);
+    memory_charge(&buffer, MIN(bytes, room));
+    memory_charge(&state, bytes - buffer.bytes);
+    const enum err e = logs_open(n);
+
+    memory_account_close(&buffer);
+    memory_account_close(&state);
+    return e;
+}
+
 static enum err data_open(struct node *n)
 {
     TRY(identity_check(n->env, n->data_dir, n->broker_id,
@@ -281,7 +307,7 @@ static enum err data_open(struct node *n)
     }
     TRY(e);
     store_recover_lend_files(n->recovery, n->descriptors.connections); /* no client is connected */
-    e = logs_open(n);
+    e = logs_open_charged(n);
     (void)core_act_as(NULL);
     TRY(e);
     struct store_recovery *r = n->recovery;

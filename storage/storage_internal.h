@@ -297,6 +297,7 @@ struct store {
     uint64_t ticket_next, ticket_open, ticket_flying, ticket_durable;
     enum err journal_err, flush_err; /* why appends are refused */
     struct journal_errors journal_errors;
+    bool journal_lacks_memory; /* journal_err stands for the kernel's ENOMEM */
     enum err state_told;
     uint64_t now_us, retry_us, idle_us;
     uint64_t

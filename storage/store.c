@@ -142,14 +142,25 @@ enum err store_refusal(const struct store *s)
     return s->journal_err != OK ? s->journal_err : s->flush_err;
 }
 
+/* Lack of memory is retried like lack of space, but the operator must see the difference. */
+static enum err reported_state(const struct store *s)
+{
+    return s->journal_lacks_memory ? ERR_NOMEM : reserve_refusal(s, PLOG_RECORDS);
+}
+
+bool store_journal_lacks_memory(const struct store *s)
+{
+    return s->journal_lacks_memory;
+}
+
 bool store_is_full(const struct store *s)
 {
-    return reserve_refusal(s, PLOG_RECORDS) == ERR_NOSPACE;
+    return reported_state(s) == ERR_NOSPACE;
 }
 
 void store_state_changed(struct store *s, const char *what)
 {
-    enum err e = reserve_refusal(s, PLOG_RECORDS);
+    enum err e = reported_state(s);
 
     if (e == s->state_told) {
         return;

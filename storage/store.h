@@ -66,6 +66,8 @@ struct store_config {
 enum err store_recover(struct env *env, const char *data_dir, struct store_recovery **out);
 /* The last end left journals: logs may have lost what was written and not durable. */
 bool store_recover_unclean(const struct store_recovery *r);
+/* Returns the memory that the list of journal entries takes until the replay has ended. */
+size_t store_recover_bytes(const struct store_recovery *r);
 /* Until store_recover_end(), so many descriptors may be open beyond the stores' own. Many logs then open faster. */
 void store_recover_lend_files(struct store_recovery *r, size_t count);
 /* Before store_recover_end(), in a start that does not open all logs: the others keep their directories and their entries in
@@ -119,6 +121,8 @@ int64_t store_accepted_ms(struct store *s);
 
 /* Do appends wait for space on the disk? */
 bool store_is_full(const struct store *s);
+/* True while logs refuse appends with ERR_NOSPACE because the kernel had no memory for a journal write. */
+bool store_journal_lacks_memory(const struct store *s);
 /* How many logs wait for their turn to write segments or a checkpoint. */
 size_t store_flushes_waiting(const struct store *s);
 /* Is a log of it being compacted? */

@@ -15,6 +15,8 @@
 #include "base/mem.h"
 #include "broker/clients/connection.h"
 #include "broker/core/client_memory.h"
+#include "broker/core/memory_overfull.h"
+#include "broker/core/node.h"
 #include "broker/image/image.h"
 
 enum { FREE_EXCHANGES_MAX = 64, FRAME_IN_ARENA_MAX = 1024 };
@@ -112,6 +114,15 @@ static bool charge_request(struct request *rq, bool wants_to_wait)
     return true;
 }
 
+static size_t request_bytes_max(const struct connections *cs)
+{
+    const size_t bytes = budget_request_bytes_max(&cs->budget);
+
+    return bytes < OVERFULL_REQUEST_BYTES && memory_is_overfull(&cs->core->node->memory)
+               ? OVERFULL_REQUEST_BYTES
+               : bytes;
+}
+
 struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t *owned,
                               size_t charged, struct bytes *kept)
 {
@@ -121,8 +132,7 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
     if (e == NULL) {
         return NULL;
     }
-    size_t decoded_max =
-        MIN(frame.len * DECODE_FACTOR, budget_request_bytes_max(&cs->budget)) + ARENA_SLACK_BYTES;
+    size_t decoded_max = MIN(frame.len * DECODE_FACTOR, request_bytes_max(cs)) + ARENA_SLACK_BYTES;
     if (e->arena.blocks == NULL) {
         arena_init(&e->arena, 0);
     }
@@ -186,7 +196,7 @@ void exchange_charge_arena(struct exchange *e)
 
 void exchange_allow_answer(struct exchange *e)
 {
-    e->arena.bytes_max = MAX(e->arena.bytes_max, budget_request_bytes_max(&e->home->budget));
+    e->arena.bytes_max = MAX(e->arena.bytes_max, request_bytes_max(e->home));
 }
 
 void exchange_trim(struct exchange *e)

@@ -3,7 +3,7 @@
 
 #include "base/base.h"
 
-/* Returns the size of each journal: `least_bytes`, or more if several cores share it. The other sizes are those of the process's memory
- * limit and of the file system. */
-uint64_t journal_size_of(uint64_t least_bytes, int cores, uint64_t memory_bytes,
+/* Returns the size of each journal: `usual_bytes`, more if several cores share it, or less if memory is small. The other sizes are
+ * those of the process's memory limit and of the file system. */
+uint64_t journal_size_of(uint64_t usual_bytes, int cores, uint64_t memory_bytes,
                          uint64_t disk_bytes);

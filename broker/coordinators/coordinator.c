@@ -162,13 +162,11 @@ bool coordinator_write(struct coordinator *c, struct coordinator_subject *subjec
 bool coordinator_admits(struct coordinator *c, enum memory_kind kind, enum memory_growth growth,
                         size_t bytes)
 {
-    const struct image *image = c->host.image(c->host.context);
     struct memory_claim claim = {
         .growth = growth,
         .bytes = bytes,
         .client_id = BYTES(""),
         .host = BYTES(""),
-        .has_other_brokers = image != NULL && image_broker_count(image) > 1,
     };
 
     if (c->call != NULL) {

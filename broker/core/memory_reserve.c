@@ -8,7 +8,6 @@
 
 enum {
     RESERVE_PART = 16, /* the reserve is 1/16 of state_bytes */
-    FAILOVER_PART = 4, /* 1/4 of a kind's limit is kept free for failovers */
     /* One GROWTH_WORK claim gets at most 1/64 of what is left, so large claims fail first. */
     WORK_PART = 64,
 };
@@ -17,12 +16,13 @@ enum taker { TAKER_CONNECTION, TAKER_CLIENT, TAKER_HOST, TAKER_ALL_NEW_IDS, TAKE
 
 static const size_t percent_of_reserve[TAKER_COUNT] = {6, 25, 50, 75};
 
-static_assert(MEMORY_GROUPS == MEMORY_TRANSACTIONS + 1 && MEMORY_OFFSETS == MEMORY_GROUPS + 1,
+static_assert(MEMORY_GROUPS == MEMORY_TRANSACTIONS + 1 && MEMORY_OFFSETS == MEMORY_GROUPS + 1 &&
+                  MEMORY_METADATA == MEMORY_OFFSETS + 1,
               "the kinds with a reserve are consecutive");
 
 static bool has_reserve(enum memory_kind kind)
 {
-    return kind >= MEMORY_TRANSACTIONS && kind <= MEMORY_OFFSETS;
+    return kind >= MEMORY_TRANSACTIONS && kind <= MEMORY_METADATA;
 }
 
 static size_t room_below(const struct memory_budget *b, size_t ceiling)
@@ -34,14 +34,6 @@ size_t memory_load_room(const struct memory_budget *b, bool is_overfull)
 {
     return MIN(memory_budget_headroom(b),
                is_overfull ? room_below(b, memory_budget_safe_bytes(b)) : SIZE_MAX);
-}
-
-size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind,
-                            bool has_other_brokers)
-{
-    size_t limit = memory_budget_limit(b, kind);
-
-    return has_other_brokers && has_reserve(kind) ? limit - limit / FAILOVER_PART : limit;
 }
 
 /* Returns where a reserve begins. Lowers `inherited` if state was deleted. */
@@ -56,17 +48,15 @@ static size_t start_above(_Atomic size_t *inherited, size_t used, size_t limit)
 }
 
 /* A kind does not inherit what a flood can reach by itself, or each load would give the flood another reserve. */
-void memory_reserve_inherit(struct memory_reserve *r, const struct memory_budget *b,
-                            bool has_other_brokers)
+void memory_reserve_inherit(struct memory_reserve *r, const struct memory_budget *b)
 {
-    const size_t reserve = b->state_bytes / RESERVE_PART, state = memory_budget_state_counted(b);
+    const size_t reserve = b->state_bytes / RESERVE_PART, state = memory_budget_state_promised(b);
 
     if (state > b->state_bytes) {
         r->inherited_bytes = state;
     }
     for (enum memory_kind k = MEMORY_TRANSACTIONS; has_reserve(k); k++) {
-        size_t most = memory_reserve_start(b, k, has_other_brokers) + reserve,
-               used = memory_budget_used(b, k);
+        size_t most = memory_budget_limit(b, k) + reserve, used = memory_budget_used(b, k);
         size_t before = r->ledgers[k - MEMORY_TRANSACTIONS].inherited_bytes;
 
         if (used > MAX(most, before + reserve)) {
@@ -130,9 +120,9 @@ bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
     memory_settle(a);
     struct reserve_ledger *l = &r->ledgers[a->kind - MEMORY_TRANSACTIONS];
     size_t used = memory_budget_used(b, a->kind), wanted = used + claim->bytes;
-    size_t limit = start_above(&l->inherited_bytes, used,
-                               memory_reserve_start(b, a->kind, claim->has_other_brokers));
-    size_t start = start_above(&r->inherited_bytes, memory_budget_state_counted(b), b->state_bytes);
+    size_t limit = start_above(&l->inherited_bytes, used, memory_budget_limit(b, a->kind));
+    size_t start =
+        start_above(&r->inherited_bytes, memory_budget_state_promised(b), b->state_bytes);
 
     if (wanted <= limit) {
         if (l->is_used && wanted < limit / 100 * MEMORY_HIGH_PERCENT) {

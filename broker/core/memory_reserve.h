@@ -1,4 +1,4 @@
-/* broker/core/memory_reserve.h: decides who may still add groups, offsets and transactional ids when their memory is full.
+/* broker/core/memory_reserve.h: decides who may still add groups, offsets, transactional ids and metadata when their memory is full.
  *
  * These kinds cannot be evicted, so a client that fills one would lock out all others. Each therefore has a reserve beyond its limit,
  * of which one connection, one client id and one host each get only a part. A flood uses up its own part and is then refused, while
@@ -12,7 +12,7 @@
 
 #include "base/memory_budget.h"
 
-enum { RESERVE_KINDS = 3, RESERVE_SLOTS = 1024 };
+enum { RESERVE_KINDS = 4, RESERVE_SLOTS = 1024 };
 
 /* The node's reserve. A zeroed struct is empty. */
 struct memory_reserve {
@@ -27,7 +27,7 @@ struct memory_reserve {
 
 enum memory_growth {
     GROWTH_NEW_ID, /* a group or transactional id that does not exist yet */
-    GROWTH_ENTRY,  /* a member or an offset of an existing group */
+    GROWTH_ENTRY,  /* a member or an offset of an existing group, or metadata */
     GROWTH_WORK, /* what existing members and producers need: subscriptions, assignments, open transactions */
 };
 
@@ -36,21 +36,14 @@ struct memory_claim {
     size_t bytes; /* the estimated growth */
     struct bytes client_id, host;
     uint16_t port;
-    bool has_other_brokers;
 };
-
-/* The limit beyond which the reserve begins; memory_budget_limit() for a kind without a reserve. A broker in a cluster keeps a quarter
- * free for the coordinators that it inherits in a failover. */
-size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind,
-                            bool has_other_brokers);
 
 /* Returns true if the account may grow by the claim. Does not charge the account. Counts a refusal. */
 bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
                            const struct memory_claim *claim);
 
 /* Call when stored state has been loaded and charged. */
-void memory_reserve_inherit(struct memory_reserve *r, const struct memory_budget *b,
-                            bool has_other_brokers);
+void memory_reserve_inherit(struct memory_reserve *r, const struct memory_budget *b);
 
 /* How many more bytes of state the node may load from its logs. A node gives up nearly all its buffers to load its whole state. With
  * `is_overfull`, that has already failed, and the node keeps enough buffers for heavy traffic. */

@@ -49,6 +49,10 @@ static struct bytes fault_of(const struct partition *p)
     if (state == ERR_CORRUPT || plog_has_corruption(log)) {
         return BYTES("corrupt");
     }
+    if (state == ERR_NOSPACE && !plog_is_deferred(log) &&
+        store_journal_lacks_memory(p->core->store)) {
+        return BYTES_NULL; /* the node reports this as a problem of its memory */
+    }
     if (state == ERR_NOSPACE) {
         return plog_is_deferred(log) ? BYTES("offline") : BYTES("full");
     }

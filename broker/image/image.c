@@ -481,6 +481,26 @@ void image_topics_changed(const struct image *old, const struct image *now, imag
                            &(struct difference){fn, context});
 }
 
+struct resource_difference {
+    image_record_changed *fn;
+    void *context;
+};
+
+static void report_resource(void *context, const struct image_block *old,
+                            const struct image_block *now)
+{
+    const struct resource_difference *d = context;
+
+    d->fn(d->context, old == NULL ? NULL : resource_of(old), now == NULL ? NULL : resource_of(now));
+}
+
+void image_resources_changed(const struct image *old, const struct image *now,
+                             image_record_changed *fn, void *context)
+{
+    image_tree_differences(old == NULL ? NULL : old->resources, now->resources, &by_resource,
+                           report_resource, &(struct resource_difference){fn, context});
+}
+
 int32_t image_resource_count(const struct image *i)
 {
     return image_tree_count(i->resources);

@@ -398,6 +398,15 @@ static void copy_members(struct copier *c, const struct struct_info *info, uint8
     }
 }
 
+size_t image_record_bytes(enum image_record_set set, const void *record)
+{
+    const struct struct_info *info = sets[set].type->body;
+    struct copier count = {0};
+
+    copy_members(&count, info, copy_memory(&count, record, info->bytes));
+    return sizeof(struct record_box) + count.used;
+}
+
 static struct record_box *box_new(const struct struct_info *info, const void *record)
 {
     struct copier count = {0};

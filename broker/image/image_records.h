@@ -49,12 +49,19 @@ const void *image_record_find(const struct image *i, enum image_record_set set, 
 int32_t image_record_lower_bound(const struct image *i, enum image_record_set set,
                                  const void *probe);
 
+/* Returns the size of the image's copy of the record. */
+size_t image_record_bytes(enum image_record_set set, const void *record);
+
 /* Receives the two versions of a record that differs between two images. A version is NULL if its image lacks the key. */
 typedef void image_record_changed(void *context, const void *old, const void *now);
 /* Calls fn for each record that differs, in key order. `old` may be NULL. If one image was derived from the other, the cost is proportional
  * to the change. */
 void image_records_changed(const struct image *old, const struct image *now,
                            enum image_record_set set, image_record_changed *fn, void *context);
+
+/* Like image_records_changed(), for the settings of brokers and groups. `fn` receives struct image_resource. */
+void image_resources_changed(const struct image *old, const struct image *now,
+                             image_record_changed *fn, void *context);
 
 /* Builds an index of a record set. The index is one allocation from base/mem.h, and may point into the records. It must depend on
  * nothing but that set. Returns NULL if out of memory. */

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "broker/controller/auto_create.h"
 #include "broker/core/node.h"
+#include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
 #include "broker/maps/durable_map_store.h"
 #include "broker/maps/durable_map_wire.h"
@@ -26,6 +27,7 @@ enum {
     CALL_US = 5 * 1000 * 1000,
     WARN_US = 30 * 1000 * 1000,
     BUFFER_BYTES_KEPT = 16 << 10,
+    ALWAYS_LOADED_BYTES = 256 << 10,
     LOADED_BYTES_MAX = 1 << 30,
 };
 
@@ -60,6 +62,9 @@ struct durable_map {
     struct buf changes;
     size_t group_at, group_len; /* where the last group name is in `changes` */
     uint64_t changed_mark, committed_mark;
+
+    struct memory_account *memory;
+    size_t charged_bytes; /* this struct and its buffers, as of the last step */
 };
 
 static void step_soon(struct durable_map *s);
@@ -312,6 +317,13 @@ static void report_entries(struct durable_map *s)
     }
 }
 
+/* The user builds its own state from the pages, so there must be room for them a second time. */
+static bool pages_fit(const struct durable_map *s)
+{
+    return s->pages.len <= ALWAYS_LOADED_BYTES ||
+           s->pages.len <= memory_load_room(&s->core->node->memory, false);
+}
+
 static void page_arrived(struct durable_map *s, const struct durable_map_response *a)
 {
     if (a->status != DURABLE_MAP_OK) { /* usually because the store has a new leader */
@@ -320,6 +332,11 @@ static void page_arrived(struct durable_map *s, const struct durable_map_respons
         request_begin(s, DURABLE_MAP_OPEN);
     } else if (buf_add(&s->pages, a->changes) != OK) {
         give_up(s, "out of memory");
+    } else if (!pages_fit(s)) {
+        s->memory->refusals++;
+        give_up(
+            s,
+            "it does not fit in memory; raise the container's memory or weir.memory.limit.bytes");
     } else if (a->next.group_id != 0) {
         s->head.after = a->next;
         request_begin(s, DURABLE_MAP_READ);
@@ -373,8 +390,17 @@ static void advance(struct durable_map *s)
     }
 }
 
+/* The response is not counted, because another core may be writing it. It is small except during a load, and then it moves to `pages`. */
+static void update_account(struct durable_map *s)
+{
+    s->memory->bytes -= s->charged_bytes;
+    s->charged_bytes = sizeof(*s) + s->request.cap + s->changes.cap + s->pages.len;
+    memory_charge(s->memory, s->charged_bytes);
+}
+
 static void state_free(struct durable_map *s)
 {
+    memory_release(s->memory, s->charged_bytes);
     list_remove(&s->core->durable_maps, &s->link);
     buf_deinit(&s->request);
     buf_deinit(&s->response);
@@ -390,6 +416,7 @@ static void step(struct core *on, struct message *m)
     (void)on;
     s->step_queued = false;
     advance(s);
+    update_account(s);
     if (s->partition == NULL && !s->step_queued && s->progress != AT_CORE) {
         state_free(s);
     }
@@ -427,6 +454,8 @@ enum err durable_map_open(struct partition *p, const struct durable_map_user *us
         return fail(ERR_NOMEM, "out of memory for the stored state of a partition");
     }
     *s = (struct durable_map){.core = p->core, .user = user, .context = context};
+    s->memory = &p->core->memory[bytes_equal(user->topic, SHARE_STATE_TOPIC) ? MEMORY_QUEUES
+                                                                             : MEMORY_OBJECT_LISTS];
     list_add_last(&p->core->durable_maps, &s->link);
     buf_init(&s->request, DURABLE_MAP_UNSENT_BYTES_MAX);
     buf_init(&s->changes, DURABLE_MAP_UNSENT_BYTES_MAX);

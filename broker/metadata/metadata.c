@@ -28,6 +28,7 @@
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_level.h"
 #include "broker/metadata/metadata_members.h"
+#include "broker/metadata/metadata_memory.h"
 #include "broker/metadata/metadata_rebuild.h"
 #include "broker/metadata/remote_folder_records.h"
 #include "broker/peers/peer_history.h"
@@ -541,6 +542,7 @@ enum err metadata_open(struct core *core_0, struct bytes cluster_id)
     m->producer_id_block_end = m->producer_id_durable_end = m->producer_id_next;
     core_choice_follow(core_0->node, NULL, m->durable);
     core_0->image = image_ref(m->durable);
+    metadata_memory_count(m);
     metadata_snapshots_grown(m->snapshots, 0, m->durable, m->producer_id_next);
     return OK;
 }
@@ -572,6 +574,7 @@ void metadata_close(struct core *c)
     image_unref(m->publishing);
     image_unref(m->published);
     image_unref(m->draft);
+    image_unref(m->counted);
     image_unref(m->durable);
     replica_close(&m->replica);
     mem_free(m);

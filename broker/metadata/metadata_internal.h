@@ -38,8 +38,9 @@ struct metadata {
     struct metadata_snapshots *snapshots;
     const struct image *durable; /* the newest image that may be published */
     const struct image *draft;
-    struct list pending; /* list of struct pending, oldest first */
-    struct list waiting; /* list of struct metadata_change, by wait_version */
+    const struct image *counted; /* the image that MEMORY_METADATA is charged for; may be NULL */
+    struct list pending;         /* list of struct pending, oldest first */
+    struct list waiting;         /* list of struct metadata_change, by wait_version */
     /* Producer ids in [next, block_end) may be allocated. The log records block_end as the first unreserved id. */
     int64_t producer_id_next, producer_id_block_end;
     int64_t producer_id_durable_end;

@@ -11,6 +11,7 @@
 #include "broker/partition/machine.h"
 #include "broker/registry/registry_service.h"
 #include "broker/telemetry/telemetry_core.h"
+#include "storage/store.h"
 
 enum {
     MIB = 1 << 20,
@@ -27,8 +28,7 @@ size_t memory_allowed_bytes(const struct core *c, enum memory_kind kind)
     if (kind == MEMORY_SCHEMAS) {
         return registry_stored_bytes_max(c);
     }
-    return memory_reserve_start(&c->node->memory, kind,
-                                c->image != NULL && image_broker_count(c->image) > 1);
+    return memory_budget_limit(&c->node->memory, kind);
 }
 
 size_t memory_scrape_bytes_max(const struct core *c)
@@ -65,6 +65,7 @@ void memory_report_add(struct memory_report *r, const struct core *on)
         }
     }
     r->pinned_bytes += on->memory[MEMORY_PRODUCERS].pinned_bytes;
+    r->writes_lack_memory |= on->store != NULL && store_journal_lacks_memory(on->store);
     r->waiting_coordinators += machines_waiting_for_memory(on);
 }
 
@@ -149,6 +150,9 @@ int32_t memory_report_problems(const struct memory_report *r, const struct image
             arena, "the memory for %s is %zu %% full (%.1f of %.1f MiB)%.*s. When it is full, %s",
             memory_kind_info(k)->name, percent, (double)used / MIB, (double)f->allowed_bytes / MIB,
             BYTES_ARG(user), memory_kind_info(k)->when_full);
+    }
+    if (r->writes_lack_memory) {
+        out[count++] = BYTES("the kernel has no memory for disk writes, so appends are refused");
     }
     if (r->waiting_coordinators > 0) {
         out[count++] =

@@ -57,6 +57,7 @@ static void append_finish(struct append *a, enum kafka_error error)
 {
     a->error = error;
     a->disk_full = error == KAFKA_STORAGE_ERROR && a->op.at != NULL &&
+                   !store_journal_lacks_memory(a->op.at->core->store) &&
                    (a->disk_full || plog_state(a->op.at->log) == ERR_NOSPACE);
     if (error != KAFKA_NONE) {
         a->base_offset = -1;

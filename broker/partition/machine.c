@@ -139,8 +139,7 @@ static void load_end(struct machine *m)
 {
     const struct core *c = m->core;
 
-    memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory,
-                           c->image != NULL && image_broker_count(c->image) > 1);
+    memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory);
     m->active = true;
     m->kind->committed(m->state, m->next_offset);
     m->kind->loaded(m->state, m->next_offset);

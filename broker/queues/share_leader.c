@@ -476,8 +476,7 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
         const struct core *c = l->partition->core;
 
         map_add(&l->groups, bytes_hash(group, l->seed), &sp->link);
-        memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory,
-                               c->image != NULL && image_broker_count(c->image) > 1);
+        memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory);
     }
     if (sp->is_corrupt) {
         return OK;

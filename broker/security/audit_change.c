@@ -6,6 +6,7 @@
 
 #include "broker/image/image_records.h"
 #include "broker/metadata/metadata_internal.h"
+#include "broker/metadata/metadata_memory.h"
 #include "broker/security/access.h"
 #include "broker/security/audit_json.h"
 
@@ -20,8 +21,8 @@ struct audited_change {
     struct metadata_change change;
     struct metadata_change *inner;
     struct request *rq;
-    int64_t stored_bytes_max;
-    struct bytes refusal; /* the error message if the change was refused here, otherwise null */
+    int64_t stored_bytes_max; /* 0 if the request is not audited */
+    struct bytes refusal;     /* the error message if the change was refused here, otherwise null */
     bool is_stored;
 };
 
@@ -69,14 +70,21 @@ void audit_change_store(struct metadata *m, const struct request *rq)
     buf_deinit(&j.text);
 }
 
-/* Runs the handler's decide(), then adds the audit record. An error in m->writer fails the whole change. */
+/* Runs the handler's decide(), checks that its result fits in memory, and adds the audit record. An error in m->writer fails the whole change. */
 static void decide(struct metadata *m, struct metadata_change *change)
 {
     struct audited_change *a = CONTAINER_OF(change, struct audited_change, change);
 
     a->inner->decide(m, a->inner);
-    if (metadata_writer_error(&m->writer) != OK || metadata_writer_record_count(&m->writer) == 0 ||
-        !image_allows(metadata_draft(m), FEATURE_LEVEL_2)) {
+    if (metadata_writer_error(&m->writer) != OK || metadata_writer_record_count(&m->writer) == 0) {
+        return;
+    }
+    if (!metadata_memory_admits(m, a->rq)) {
+        m->writer.err = fail(ERR_LIMIT, "the memory for metadata is full");
+        a->refusal = METADATA_MEMORY_MESSAGE;
+        return;
+    }
+    if (a->stored_bytes_max == 0 || !image_allows(metadata_draft(m), FEATURE_LEVEL_2)) {
         return;
     }
     if (audit_stored_bytes(metadata_draft(m)) >= a->stored_bytes_max) {
@@ -118,12 +126,6 @@ int64_t audit_stored_bytes_max(const struct request *rq)
 
 void audit_change_submit(struct request *rq, struct metadata_change *change)
 {
-    const int64_t stored_bytes_max = audit_stored_bytes_max(rq);
-
-    if (stored_bytes_max == 0) {
-        metadata_submit(rq->core, change);
-        return;
-    }
     struct audited_change *a = ARENA_NEW(rq->arena, struct audited_change);
 
     change->from = rq->core;
@@ -136,6 +138,6 @@ void audit_change_submit(struct request *rq, struct metadata_change *change)
         .change = {.decide = decide, .done = decided, .confirms = change->confirms},
         .inner = change,
         .rq = rq,
-        .stored_bytes_max = stored_bytes_max};
+        .stored_bytes_max = audit_stored_bytes_max(rq)};
     metadata_submit(rq->core, &a->change);
 }

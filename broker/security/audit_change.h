@@ -23,7 +23,8 @@ enum {
 };
 
 /* Like metadata_submit(), for a change that a request makes. When decide() returns, rq->out must hold the response that will be sent
- * if the commit succeeds. The caller must keep the request alive until done(). */
+ * if the commit succeeds. The caller must keep the request alive until done(). A change that does not fit in memory is
+ * refused with POLICY_VIOLATION (broker/metadata/metadata_memory.h). */
 void audit_change_submit(struct request *rq, struct metadata_change *change);
 
 /* ---- for a change that serves several requests ---- */

@@ -126,6 +126,7 @@ static void accept_again(struct store *s)
     ASSERT(s->journal_err != OK && !s->journal.kept && s->journal.open.entry_count == 0);
     s->trying = s->journal_errors.switching = false;
     s->journal_err = OK;
+    s->journal_lacks_memory = false;
     while (!list_empty(&s->failed_logs)) {
         (void)list_take_first(&s->failed_logs);
     }
@@ -202,6 +203,7 @@ bool store_take_news(struct store *s)
     if (news.err != OK) {
         store_note_cause(s, news.err, news.cause);
         s->journal_errors.count = news.error_count;
+        s->journal_lacks_memory = news.err == ERR_NOMEM;
         parts_failed(s, news.err, news.is_first_error);
     }
     if (s->journal.view.is_stuck && s->flush_err != ERR_IO) {
@@ -322,6 +324,7 @@ void commit_try_again(struct store *s)
         return;
     }
     if (e != OK) {
+        s->journal_lacks_memory = false;
         journal_retry_impossible(&s->journal, s->cause);
         parts_failed(s, ERR_NOSPACE, false);
         return;

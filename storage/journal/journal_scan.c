@@ -69,6 +69,19 @@ void recovery_maps_free(struct store_recovery *r)
     mem_free(r->files);
 }
 
+size_t store_recover_bytes(const struct store_recovery *r)
+{
+    size_t bytes = 0;
+
+    map_for_each(&r->logs, link)
+    {
+        const struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        bytes += sizeof(*l) + l->count * sizeof(l->entries[0]);
+    }
+    return bytes;
+}
+
 struct recovered_log *recovery_log(const struct store_recovery *r, const struct plog_key *key)
 {
     return log_find(&r->logs, key);

@@ -202,7 +202,7 @@ flood_tests(tests, waiting_share_fetches)
 flood_tests(tests, long_polls, f"weir.sqs.listener=127.0.0.1:{SQS}")
 flood_tests(tests, fetch_sessions, "max.incremental.fetch.session.cache.slots=1000000")
 flood_tests(tests, client_metrics)
-flood_tests(tests, connections)
+flood_tests(tests, connections, is_slow=True)
 flood_tests(tests, unfinished_logins, *second_listener("SASL_PLAINTEXT"), f"sasl.enabled.mechanisms={SHA_256}", is_slow=True)
 if available():
     with tempfile.TemporaryDirectory() as folder:

@@ -3,7 +3,7 @@
 import contextlib
 
 from ask import Client, patiently
-from batch import batch
+from batch import batch, record
 from health import finding, is_healthy
 from id_floods import PARTITIONS, produce_everywhere
 from memory_flood import MIB, flood_tests, join
@@ -33,6 +33,12 @@ def check_new_group(node):
         patiently(client.commit, "new", "wide", {0: 1}, *patiently(join, client, "new"))
 
 
+def fetches(node, topic_id, group):
+    with Member(node.at, f"share-{group}", topic_id) as member:
+        results = parts(member.share_fetch({p: [] for p in range(PARTITIONS)}, max_wait_ms=100)).values()
+        return all(p["error_code"] == "NONE" for p in results)
+
+
 def stored_offsets_load_and_new_groups_start():
     with large_node() as node:
         with Client(node.at) as client:
@@ -44,22 +50,24 @@ def stored_offsets_load_and_new_groups_start():
         with Client(node.at) as client:
             until(lambda: len(client.call("list_groups", 4)["groups"]) == 220, "all groups are loaded")
         check_new_group(node)
+        with Client(node.at) as client:
+            topic_id = client.create("jobs", PARTITIONS)
+            for _ in range(10):
+                patiently(client.produce, "jobs", 0, batch(records=record(value=bytes(500_000))))
+        until(lambda: numbers(node)["weir_memory_used_bytes", 'kind="log_cache"'] < 3 * MIB, "the cache is small")
+        for group in range(3):
+            until(lambda g=group: fetches(node, topic_id, g), "the share group has started")
 
 
 def stored_share_groups_load():
-    def fetches(group):
-        with Member(node.at, f"g{group}", topic_id) as member:
-            results = parts(member.share_fetch({p: [] for p in range(PARTITIONS)}, max_wait_ms=100)).values()
-            return all(p["error_code"] == "NONE" for p in results)
-
     with large_node() as node:
         with Client(node.at) as client:
             topic_id = client.create("wide", PARTITIONS)
         for group in range(30):
-            until(lambda g=group: fetches(g), "the group has started")
+            until(lambda g=group: fetches(node, topic_id, g), "the group has started")
         assert numbers(node)["weir_memory_used_bytes", 'kind="queues"'] > 12 * MIB
         restart_with(node, 48)
-        until(lambda: fetches(0), "the groups are loaded")
+        until(lambda: fetches(node, topic_id, 0), "the groups are loaded")
         finding(node.at, "memory", "for queues")
         assert "do not fit" not in node.log_of_this_start()
         check_new_group(node)

@@ -188,6 +188,12 @@ struct expiry_time store_now(struct store *s)
     return (struct expiry_time){ms, ms, true};
 }
 
+bool store_journal_lacks_memory(const struct store *s)
+{
+    (void)s;
+    return false;
+}
+
 bool store_is_full(const struct store *s)
 {
     (void)s;

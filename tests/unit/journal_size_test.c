@@ -13,4 +13,6 @@ TEST(a_journal_grows_with_its_cores_as_far_as_memory_and_disk_allow)
     CHECK_EQ(journal_size_of(least, 64, gib, 1000 * gib), least);
     CHECK_EQ(journal_size_of(least, 64, 64 * gib, 20 * gib), 2 * least);
     CHECK_EQ(journal_size_of(least, 64, 64 * gib, 0), least);
+    CHECK_EQ(journal_size_of(least, 2, gib / 8, 1000 * gib), least);
+    CHECK_EQ(journal_size_of(least, 2, gib / 16, 1000 * gib), least / 2);
 }

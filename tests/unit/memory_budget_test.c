@@ -78,7 +78,7 @@ TEST(only_pinned_producers_lower_the_limits_of_other_state)
     CHECK(fill(&producers, &b, MEMORY_PRODUCERS) > STATE_BYTES);
     CHECK_EQ(memory_budget_limit(&b, MEMORY_GROUPS), memory_budget_limit_max(&b, MEMORY_GROUPS));
     memory_pinned_set(&producers, producers.bytes);
-    CHECK(memory_budget_limit(&b, MEMORY_GROUPS) < 2 * MIB);
+    CHECK_EQ(memory_budget_limit(&b, MEMORY_GROUPS), STATE_BYTES / 8 / 8 * 7); /* as a small kind */
     memory_account_close(&producers);
     CHECK_EQ(memory_budget_state_counted(&b), 0);
 }

@@ -43,7 +43,7 @@ TEST(buffers_shrink_by_what_is_held_and_grow_again)
     CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 10);
     c->memory[MEMORY_GROUPS].bytes += 50 * MIB;
     turn(sim, c);
-    CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 4);
+    CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 1); /* overfull */
     c->memory[MEMORY_GROUPS].bytes -= 100 * MIB;
     turn(sim, c);
     CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 20);

@@ -70,7 +70,7 @@ TEST(the_reserve_begins_above_inherited_state)
     memory_charge(&r->account, r->stored_bytes);
     CHECK(memory_load_room(&r->budget, false) > 0 && memory_load_room(&r->budget, true) == 0);
     for (int load = 0; load < 20; load++) {
-        memory_reserve_inherit(&r->reserve, &r->budget, false);
+        memory_reserve_inherit(&r->reserve, &r->budget);
         flood(r, GROWTH_NEW_ID, 1, 1, FLOODS);
         CHECK(admit(r, GROWTH_NEW_ID, 0, -1, -1) && admit(r, GROWTH_WORK, 0, 0, 0));
     }
@@ -87,4 +87,19 @@ TEST(a_flood_is_forgotten_once_its_memory_is_freed)
     memory_account_close(&r->account);
     flood(r, GROWTH_NEW_ID, 1, 1, 1);
     CHECK(admit(r, GROWTH_NEW_ID, 1, 1, 1));
+}
+
+TEST(inherited_state_and_small_kinds_do_not_lock_each_other_out)
+{
+    for (size_t stored_mib = 45; stored_mib <= 85; stored_mib++) {
+        struct rig *r = rig_new(arena);
+        struct memory_account queues;
+
+        memory_charge(&r->account, stored_mib * MIB);
+        memory_reserve_inherit(&r->reserve, &r->budget);
+        memory_account_open(&queues, &r->budget, MEMORY_QUEUES);
+        CHECK(memory_try_charge(&queues, STATE_BYTES / 10));
+        CHECK(!memory_try_charge(&queues, STATE_BYTES / 10));
+        CHECK_SAYS(admit(r, GROWTH_NEW_ID, 0, 0, 0), "%zu MiB", stored_mib);
+    }
 }

@@ -85,3 +85,15 @@ TEST(small_processes_get_fewer_cores)
     CHECK_EQ(memory_core_count_max(MEMORY_LEAST_BYTES + MEMORY_CORE_BYTES), 2);
     CHECK(memory_core_count_max(UINT64_C(64) << 30) > 64);
 }
+
+TEST(each_kind_of_coordinator_state_gets_as_much_as_in_version_0_2)
+{
+    for (uint64_t mib = MEMORY_LEAST_BYTES / MIB; mib < 200000; mib += 1 + mib / 16) {
+        struct memory_budget b;
+
+        memory_budget_of(&b, mib * MIB, 1);
+        for (enum memory_kind k = MEMORY_TRANSACTIONS; k <= MEMORY_OFFSETS; k++) {
+            CHECK(memory_budget_limit(&b, k) >= (mib - 42) * MIB / 2);
+        }
+    }
+}

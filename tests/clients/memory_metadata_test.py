@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""Floods of settings, ACLs, users, quotas and schemas in a cgroup (memory_flood.py): each is refused, reported and survived."""
+import itertools
+
+from ask import Client
+from health import finding
+from memory_flood import FLOOD, TIMES, flood_tests
+from node import Tests, free_port, until
+from registry import Registry
+from tls_node import AUTHORIZER
+
+TOPIC, GROUP, SET, DELETE = 2, 32, 0, 1
+REGISTRY = free_port()
+SERIAL = itertools.count()
+
+
+def alter(client, kind, names, key, value):
+    config = {"name": key, "config_operation": DELETE if value is None else SET, "value": value}
+    return client.call("incremental_alter_configs", 1,
+                       resources=[{"resource_type": kind, "resource_name": name, "configs": [config]} for name in names])["responses"]
+
+
+def offer(node, name_bytes, count, add):
+    """Calls add(client, `count` new names) until it has been refused TIMES times. Returns a check that other clients are served."""
+    def ordinary():
+        finding(node.at, "memory", "for metadata ")
+        with Client(node.at) as other:
+            other.create(f"new-{next(SERIAL)}", 1, {"retention.ms": "1000"})
+
+    refused = 0
+    with Client(node.at) as client:
+        client.client_id = FLOOD
+        for first in range(0, node.limit_bytes // name_bytes, count):
+            result = add(client, [str(first + i).ljust(name_bytes, "x") for i in range(count)])[0]
+            if result["error_code"] not in ("NONE", "REQUEST_TIMED_OUT"):  # the journal may be full for a moment
+                assert result["error_code"] == "POLICY_VIOLATION" and "memory for metadata" in result["error_message"], result
+                refused += 1
+            if refused == TIMES:
+                break
+    assert node.figure("refusals_total", "metadata") == TIMES
+    assert "client flood" in finding(node.at, "memory", "for metadata ")["what"]
+    ordinary()
+    return ordinary
+
+
+def group_settings(node):
+    def delete_one():
+        ordinary()
+        before = node.figure("used_bytes", "metadata")
+        with Client(node.at) as client:
+            assert alter(client, GROUP, ["0".ljust(30000, "x")], key, None)[0]["error_code"] == "NONE"
+        until(lambda: node.figure("used_bytes", "metadata") < before - 30000, "the memory is freed")
+
+    key = "consumer.session.timeout.ms"
+    ordinary = offer(node, 30000, 20, lambda client, names: alter(client, GROUP, names, key, "50000"))
+    return delete_one
+
+
+def acls(node):
+    """The names are just long enough for the memory to be full before the limit on the number of ACLs is reached."""
+    rule = {"resource_type": TOPIC, "resource_pattern_type": 3, "principal": "User:a", "host": "*", "operation": 3, "permission_type": 3}
+    return offer(node, max(node.limit_bytes // 350000 - 400, 20), 1000, lambda client, names: client.call(
+        "create_acls", 1, creations=[{**rule, "resource_name": name} for name in names])["results"])
+
+
+def users(node):
+    credential = {"mechanism": 1, "iterations": 4096, "salt": bytes(1000), "salted_password": bytes(32)}
+    return offer(node, 1000, 200, lambda client, names: client.call(
+        "alter_user_scram_credentials", 0, upsertions=[{**credential, "name": name} for name in names])["results"])
+
+
+def quotas(node):
+    rates = [{"key": key, "value": 1e6} for key in ("producer_byte_rate", "consumer_byte_rate")]
+    return offer(node, 1000, 200, lambda client, names: client.call("alter_client_quotas", 1, entries=[
+        {"entity": [{"entity_type": "client-id", "entity_name": name}], "ops": rates} for name in names])["entries"])
+
+
+def schemas(node):
+    def post(number):
+        return Registry(REGISTRY).ask("POST", f"/subjects/s{number}/versions", {"schemaType": "JSON", "schema": f'{{"title":"{number:<{size}}"}}'})
+
+    size = 200_000
+    Registry(REGISTRY).register("first", '"string"')
+    answers = [post(number) for number in range(TIMES * node.figure("allowed_bytes", "schemas") // size)]
+    assert 0.08 < sum(status == 200 for status, _ in answers) / len(answers) < 0.11 and "memory" in answers[-1][1]["message"], answers[-1]
+    assert node.figure("refusals_total", "schemas") > 0
+    return lambda: finding(node.at, "memory", "for schemas ")
+
+
+tests = Tests()
+flood_tests(tests, group_settings)
+flood_tests(tests, acls, f"authorizer.class.name={AUTHORIZER}", "super.users=User:ANONYMOUS", is_slow=True)
+flood_tests(tests, users, is_slow=True)
+flood_tests(tests, quotas, is_slow=True)
+flood_tests(tests, schemas, f"weir.registry.listener=127.0.0.1:{REGISTRY}", is_slow=True)
+tests.end()
