@@ -53,6 +53,7 @@ struct batch_record_check {
      * id (protocol/registry/wire_format.h). check() may change them. */
     int64_t key_id, value_id;
     size_t record_bytes_max; /* a compressed record is rejected if it needs a larger buffer */
+    bool is_too_large;       /* result: decompression has reached that limit or the batch's */
 };
 
 struct batch_submission {

@@ -299,7 +299,7 @@ static enum err skip_records(struct batch_check *c, struct record_stream *s, boo
 /* For the checks that need keys, values or headers. */
 static enum err read_records(struct batch_check *c, struct record_stream *s, bool *in_order)
 {
-    const struct batch_record_check *check = c->in->record_check;
+    struct batch_record_check *check = c->in->record_check;
     struct record record;
     struct buf spill;
     enum err e;
@@ -312,6 +312,9 @@ static enum err read_records(struct batch_check *c, struct record_stream *s, boo
             e = ERR_NOMEM;
             break;
         }
+    }
+    if (check != NULL) {
+        check->is_too_large = e == ERR_LIMIT;
     }
     buf_deinit(&spill);
     return e;

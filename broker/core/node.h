@@ -88,6 +88,7 @@ struct node {
     struct descriptors descriptors;
     struct memory_budget memory;
     struct memory_reserve memory_reserve;
+    _Atomic bool validation_is_overdrawn; /* a job runs beyond the limit of MEMORY_VALIDATION */
     /* broker/memory_follow.c: the earliest times of the next log line, and of the next wake-up of all cores. */
     _Atomic uint64_t memory_log_us[MEMORY_KIND_COUNT], memory_wake_us;
     struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */

@@ -22,6 +22,8 @@ struct trio {
     int count;
     int voter_count;             /* the first nodes are the voters; 0: all are */
     const char *const *settings; /* name, value, ..., NULL; may be NULL */
+    int cores;                   /* 0: TRIO_CORES */
+    uint64_t memory_bytes;       /* 0: 1 GiB */
     struct arena *arena;
     /* Returns the object store of a node that starts; may be NULL. */
     const struct object_backend *(*object_backend)(struct trio *t);
@@ -46,8 +48,8 @@ static inline void trio_up(struct trio *t, int id)
     struct node_options options = {.env = sim_node_env(n->machine),
                                    .config = n->config,
                                    .data_dir = BYTES("/data"),
-                                   .core_count = TRIO_CORES,
-                                   .memory_bytes = 1 << 30,
+                                   .core_count = t->cores > 0 ? t->cores : TRIO_CORES,
+                                   .memory_bytes = t->memory_bytes > 0 ? t->memory_bytes : 1 << 30,
                                    .voters = t->voters,
                                    .voter_count = t->count > 1 ? voter_count : 0,
                                    .clustered = t->count > 1};

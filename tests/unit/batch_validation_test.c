@@ -4,6 +4,8 @@
 #include "schema/create_topics.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
+#include "storage/store.h"
+#include "tests/sim/sim_disk.h"
 #include "tests/sim/trio_stage.h"
 #include "tests/unit/validation_support.h"
 
@@ -13,7 +15,7 @@
 #define STRATEGY  "confluent.value.subject.name.strategy"
 #define LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-enum { SETTINGS_MAX = 4, LAG_US = 200 * 1000, NO_PRODUCER = -1 };
+enum { SETTINGS_MAX = 4, LAG_US = 200 * 1000, NO_PRODUCER = -1, COMPRESS_ABOVE_BYTES = 1 << 20 };
 
 struct outcome {
     enum kafka_error error;
@@ -114,6 +116,9 @@ static struct trio_call *send_value(struct trio *t, int node, struct bytes value
     struct produce_request *in = ARENA_NEW(t->arena, struct produce_request);
     struct uuid id = image_topic_by_name(trio_image(t, node), TOPIC)->id;
 
+    if (value.len > COMPRESS_ABOVE_BYTES) {
+        options.codec = CODEC_LZ4;
+    }
     if (sequence != NO_PRODUCER) {
         options.producer_id = 7;
         options.producer_epoch = 0;
@@ -348,5 +353,81 @@ TEST(connections_take_turns_however_many_jobs_they_have)
     trio_leave(c);
     sim_run_for(t.sim, SECOND_US);
     CHECK_SAYS(strcmp(order, "axayabc") == 0, "%s", order);
+    trio_free(&t);
+}
+
+TEST(the_limit_of_a_record_does_not_fall_with_more_cores)
+{
+    enum { NOTE_BYTES = 1 << 21, NUMBERS = 20000 };
+    struct trio t = {.seed = 1, .count = 1, .cores = 16, .memory_bytes = 64 << 20, .arena = arena};
+    uint8_t *value = arena_alloc(arena, 3 * NOTE_BYTES);
+    const int node = start_cluster(&t);
+
+    memcpy(value, "\0\0\0\0\1\x80\x80\x80\2", 9);
+    CHECK_EQ(produce(&t, node, (struct bytes){value, 9 + NOTE_BYTES}, NO_PRODUCER), KAFKA_NONE);
+    check_contains(
+        result_of(&t, send_value(&t, node, (struct bytes){value, 3 * NOTE_BYTES}, NO_PRODUCER))
+            .error_message,
+        "too large");
+
+    put(&t, (struct test_schema){"t-value", 2, SCHEMA_TYPE_JSON,
+                                 "{\"items\":{\"type\":\"number\"}}", NULL});
+    memcpy(value, "\0\0\0\0\2[", 6);
+    for (int i = 0; i < NUMBERS; i++) {
+        memcpy(value + 6 + 2 * i, i + 1 < NUMBERS ? "1," : "1]", 2);
+    }
+    CHECK_EQ(produce(&t, node, (struct bytes){value, 6 + 2 * NUMBERS}, NO_PRODUCER), KAFKA_NONE);
+    CHECK(memory_budget_used(&t.at[node].node->memory, MEMORY_VALIDATION) < 1 << 20);
+    trio_free(&t);
+}
+
+TEST(large_jobs_run_one_at_a_time_when_memory_is_full)
+{
+    const struct env_address clients[] = {{"10.0.0.9", 1}, {"10.0.0.9", 2}};
+    struct trio t = {.seed = 1, .count = 1, .arena = arena};
+    struct memory_account others;
+    struct named_job jobs[3];
+    char order[16] = "";
+
+    trio_start(&t);
+    memory_account_open(&others, &t.at[0].node->memory, MEMORY_VALIDATION);
+    memory_charge(&others, memory_room(&others));
+    for (int i = 0; i < 3; i++) {
+        struct core *c = trio_enter(&t, 0, MIN(i, 1));
+
+        jobs[i] = (struct named_job){{.run = run_turn,
+                                      .done = check_finished,
+                                      .client = &clients[i / 2],
+                                      .work_bytes = i < 2 ? SIZE_MAX : 0},
+                                     "ABc"[i],
+                                     order,
+                                     2};
+        validation_job_submit(validation_core_of(c), &jobs[i].job);
+        CHECK(c->validation->running == (i == 1 ? NULL : &jobs[i].job));
+        trio_leave(c);
+    }
+    sim_run_for(t.sim, SECOND_US);
+    CHECK_SAYS(strlen(order) == 6, "%s", order);
+    memory_account_close(&others);
+    trio_free(&t);
+}
+
+TEST(a_kernel_without_memory_is_not_a_full_disk)
+{
+    struct trio t = {.seed = 1, .count = 1, .arena = arena};
+    const struct trio_node *n = &t.at[start_cluster(&t)];
+    struct sim_disk *disk = sim_node_disk(n->machine);
+
+    sim_disk_fault_add(disk,
+                       &(struct sim_disk_fault){SIM_DISK_WRITE, ".journal", 1, true, ERR_NOMEM, 0});
+    CHECK(kafka_error_info(produce(&t, 0, WITH_ID("\1", "\2a"), 0))->retriable);
+    sim_run_for(t.sim, 10 * SECOND_US);
+    for (int i = 0; i < TRIO_CORES; i++) {
+        CHECK_STR_EQ(node_core(n->node, i)->disk_why, "");
+        CHECK(!store_is_full(node_core(n->node, i)->store));
+    }
+    sim_disk_faults_clear(disk);
+    sim_run_for(t.sim, 10 * SECOND_US);
+    CHECK_EQ(produce(&t, 0, WITH_ID("\1", "\2a"), 0), KAFKA_NONE);
     trio_free(&t);
 }

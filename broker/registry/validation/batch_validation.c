@@ -62,6 +62,8 @@ static int64_t validate(struct batch_validation *v, struct validation_workspace 
 
     v->result = check.result;
     v->retry = e == OK ? NULL : check.result.stopped == ERR_LIMIT ? no_time : no_memory;
+    v->job.lacks_memory =
+        check.callback.is_too_large || (v->retry == no_memory && check.result.stopped != ERR_AGAIN);
     return check.options.work;
 }
 
@@ -92,10 +94,8 @@ static bool validate_on_core(struct validation_core *vc, struct batch_validation
     vc->work_left = validate(
         v, &vc->inline_work, (struct record_check_options){.view = view_of(c->image), .work = work},
         (struct batch_submission){.compression = c->compression, .arena = v->rq->arena});
-    c->stats.schema_parses += vc->inline_work.cache.parses;
-    vc->inline_work.cache.parses = 0;
-    schema_cache_trim(&vc->inline_work.cache);
-    return v->result.stopped != ERR_AGAIN;
+    validation_inline_end(vc);
+    return v->result.stopped != ERR_AGAIN && !v->job.lacks_memory;
 }
 
 static void validate_in_job(struct validation_job *job, struct validation_workspace *w)

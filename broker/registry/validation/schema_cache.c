@@ -169,7 +169,7 @@ static struct entry *parse(const struct schema_cache *cache, struct schema_view 
         e->err =
             schema_resolve(&e->arena, &text, &(struct schema_finder){find_link, &p}, &e->schema);
     }
-    if (e->err != OK) {
+    if (e->err != OK && !e->arena.exhausted) {
         arena_reset(&e->arena);
         e->schema = NULL;
         e->dependencies = NULL;

@@ -158,8 +158,10 @@ void schema_review_start(struct schema_review *r)
         request_close(r->rq, "out of memory for checking the schemas of a topic");
         return;
     }
-    r->job = (struct validation_job){
-        .run = review_in_job, .done = reviewed, .client = &r->rq->caller.peer};
+    r->job = (struct validation_job){.run = review_in_job,
+                                     .work_bytes = SIZE_MAX,
+                                     .done = reviewed,
+                                     .client = &r->rq->caller.peer};
     request_hold(r->rq);
     validation_job_submit(vc, &r->job);
 }
