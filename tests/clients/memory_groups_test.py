@@ -2,15 +2,17 @@
 """Floods of offsets, groups, assignments, transactional ids and partitions in a cgroup: each is refused, reported and survived."""
 import contextlib
 import itertools
+import json
 import signal
 
 from ask import Client, Refused, accept, api, patiently
+from batch import batch
 from cli import attempt
 from cluster import Cluster
 from health import finding, is_healthy
 from memory_flood import FLOOD, MIB, TIMES, flood_tests, join
 from metrics import get, numbers
-from node import Node, Tests, free_port, until
+from node import RELEASE, Node, Tests, free_port, until
 
 NOTE = "x" * 4000
 SERIAL = itertools.count()
@@ -97,6 +99,26 @@ def small_groups(node):
     assert len(get(node)[0]) < node.limit_bytes // 10
 
 
+def many_groups_of_a_wide_topic_are_listed():
+    """An entry for every partition of every group would exceed the command's memory."""
+    count, request = 3000, api("offset_commit")
+    with Node(program=RELEASE) as node, Client(node.at) as client:
+        client.create("wide", 2000)
+        for partition in 0, 7, 1999:
+            patiently(client.produce, "wide", partition, batch())
+        patiently(client.coordinator, "any")
+        until(lambda: client.call("list_groups", 4)["error_code"] == "NONE")
+        for i in range(count):
+            topics = [{"name": "wide", "partitions": [{"partition_index": 7, "committed_offset": i % 3}]}]
+            client.send_bytes(request, 2, request.request.write({"group_id": f"{i:04}", "topics": topics}, 2))
+        for _ in range(count):
+            client.receive(request, 2)
+        listed = attempt(node.at, "group", "list", "-o", "json")
+        assert listed.returncode == 0, listed.stderr
+        rows = [(row["topics"], row["lag"], row["status"]) for row in json.loads(listed.stdout)]
+        assert rows == [(1, 3, "unread"), (1, 2, "unread"), (1, 2, "past end")] * (count // 3), rows[:3]
+
+
 def partitions(node):
     count = node.figure("allowed_bytes", "partitions") // 4096 // 20
     with Client(node.at) as client:
@@ -177,6 +199,7 @@ def main():
         flood_tests(tests, flood)
     tests.test(state_that_does_not_fit_is_loaded_when_there_is_room)
     tests.test(full_brokers_take_over_the_groups_of_a_dead_one)
+    tests.test(many_groups_of_a_wide_topic_are_listed)
     tests.end()
 
 

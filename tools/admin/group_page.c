@@ -15,6 +15,9 @@
 /* How much of a group has been loaded. Each stage includes the earlier stages. */
 enum stage { STAGE_LISTED, STAGE_MEMBERS, STAGE_OFFSETS, STAGE_BOUNDS, STAGE_EXACT };
 
+/* A long list is loaded in slices, each of which should take about 1/16 of the command's free memory. */
+enum { FIRST_SLICE_GROUPS = 500, SLICE_GROUPS_MAX = 10000, SLICE_MEMORY_PART = 16 };
+
 struct order {
     const char *sort;
     int64_t (*value)(
@@ -145,6 +148,74 @@ static enum err advance(const struct paging *p, struct cli_page_range range, enu
     return OK;
 }
 
+static bool has_problem(const struct group_offset *o)
+{
+    return o->error != KAFKA_NONE || group_is_untimed(o) || group_is_past_end(o);
+}
+
+/* Merges neighbouring partitions of a topic that have no problem, and moves the group's offsets to `arena`. */
+static enum err keep_totals(struct arena *arena, struct group_view_group *g)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        const struct group_offset *o = &g->offsets[i];
+        struct group_offset *sum = &g->offsets[MAX(count - 1, 0)];
+
+        if (count == 0 || has_problem(sum) || has_problem(o) ||
+            !bytes_equal(sum->topic, o->topic)) {
+            g->offsets[count++] = *o;
+            continue;
+        }
+        sum->lag = o->lag < 0 ? sum->lag : MAX(sum->lag, 0) + o->lag;
+        sum->lag_time_ms = MAX(sum->lag_time_ms, o->lag_time_ms);
+        sum->committed = MAX(sum->committed, o->committed);
+        sum->end = -1;
+    }
+    struct group_offset *kept = ARENA_ARRAY(arena, struct group_offset, count);
+
+    for (int32_t i = 0; kept != NULL && i < count; i++) {
+        kept[i] = g->offsets[i];
+        kept[i].topic = group_offset_begins_topic(g->offsets, i) ? arena_copy(arena, kept[i].topic)
+                                                                 : kept[i - 1].topic;
+        kept[i].metadata = BYTES_NULL;
+    }
+    g->offsets = kept;
+    g->offset_count = count;
+    g->error_message = arena_copy(arena, g->error_message);
+    return arena->exhausted ? fail(ERR_NOMEM, "out of memory for the list of groups") : OK;
+}
+
+/* Loads the groups up to STAGE_EXACT. A group needs an entry for each partition of its topics, so only one slice has them at a time. */
+static enum err advance_in_slices(const struct paging *p, struct cli_page_range range,
+                                  enum stage from)
+{
+    struct arena *lasting = p->cli->arena, scratch;
+    struct cli_page_range slice = {range.first, FIRST_SLICE_GROUPS};
+    enum err e = advance(p, range, from, STAGE_MEMBERS);
+
+    while (e == OK && slice.count > 0) {
+        arena_init(&scratch, lasting->bytes_max - MIN(lasting->bytes, lasting->bytes_max));
+        p->cli->arena = &scratch;
+        e = advance(p, slice, MAX(from, (enum stage)STAGE_MEMBERS), STAGE_EXACT);
+        p->cli->arena = lasting;
+        if (e == OK && scratch.exhausted) {
+            e = fail(ERR_NOMEM, "out of memory for the offsets of %d groups", slice.count);
+        }
+        for (int32_t i = 0; e == OK && i < slice.count; i++) {
+            e = keep_totals(lasting, &p->out->groups[slice.first + i]);
+        }
+        size_t fit =
+            1 + scratch.bytes_max / SLICE_MEMORY_PART / (1 + scratch.bytes / (size_t)slice.count);
+
+        slice.first += slice.count;
+        slice.count = MIN((int32_t)MIN(fit, (size_t)SLICE_GROUPS_MAX),
+                          range.first + range.count - slice.first);
+        arena_deinit(&scratch);
+    }
+    return e;
+}
+
 static struct cli_page_range all_of(const struct paging *p)
 {
     return (struct cli_page_range){0, p->out->count};
@@ -193,7 +264,8 @@ static enum err load_page(struct group_view *v, void *context)
         TRY(make_first_exact(p, range.count == 0 ? 0 : range.first + range.count));
     } else {
         group_view_sort(out->groups + range.first, range.count);
-        TRY(advance(p, range, stage, STAGE_EXACT));
+        TRY(range.count > FIRST_SLICE_GROUPS ? advance_in_slices(p, range, stage)
+                                             : advance(p, range, stage, STAGE_EXACT));
         sort_by(p->order, out->groups + range.first, range.count);
     }
     out->groups += range.first;

@@ -12,5 +12,6 @@ struct group_page {
 };
 
 /* Like group_view_load() with members, offsets and times, for the groups that read `topic` (null: all groups). It applies
- * cli_page_of(c) if it can; otherwise the page holds all these groups, by name. */
+ * cli_page_of(c) if it can; otherwise the page holds all these groups, by name. In a long list, one entry of a group's offsets
+ * may stand for several partitions of a topic, so use only the group's totals and errors. */
 int group_page_load(struct cli *c, struct bytes topic, struct group_page *out);

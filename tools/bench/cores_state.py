@@ -46,7 +46,7 @@ def await_coordinators(client: Client) -> None:
     """The filters match nothing, so the responses are small."""
     until(lambda: all(client.call("find_coordinator", 3, key="x", key_type=t)["error_code"] == "NONE" for t in (0, 1))
           and client.call("list_groups", 4, states_filter=["Stable"])["error_code"] == "NONE"
-          and client.call("list_transactions", 0, state_filters=["Ongoing"])["error_code"] == "NONE")
+          and client.call("list_transactions", 0, state_filters=["Ongoing"])["error_code"] == "NONE", "all coordinators are loaded", seconds=600)
 
 
 def measure(kind: str, cores: int, options: argparse.Namespace) -> tuple[int, int, int]:
