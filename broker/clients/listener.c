@@ -294,7 +294,9 @@ static void guest_gone(struct core *zero, struct connection *c)
     list_remove(&ls->guests, &g->link);
     host_leave(ls, g->host);
     g->listener->connections--;
-    connection_memory_release(zero, cost_of(g->listener));
+    if (!g->over_limit) {
+        connection_memory_release(zero, cost_of(g->listener));
+    }
     ls->over_limit -= g->over_limit;
     mem_free(g);
     resume(ls);
@@ -335,10 +337,13 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     }
     warn_if_nodes_lack_descriptors(ls);
     rate_count(by, &v);
-    connection_memory_charge(ls->core, cost_of(by), peer);
     g->host = h;
     g->listener = by;
     g->over_limit = over_quota || limit_reached(by, &v) != NULL;
+    /* A flood also holds the few places for nodes. If they were charged, it would take the memory that is kept for other hosts. */
+    if (!g->over_limit) {
+        connection_memory_charge(ls->core, cost_of(by), peer);
+    }
     g->core = ls->last_core = least_loaded(ls);
     g->connection.socket.socket = socket;
     g->connection.peer = *peer;
