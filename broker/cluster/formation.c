@@ -236,18 +236,30 @@ static bool has_node_id(const struct formation *f, int32_t node)
     return f->core->node->broker_id == node;
 }
 
-/* Redirects polling to the controller, which admits new nodes. Not needed with a list of voters, which includes the controller. */
+static void add(struct formation *f, const struct node_voter *at)
+{
+    f->others[f->count++] = (struct other){.formation = f, .at = *at, .first = *at};
+}
+
+/* Polls the controller, which admits new nodes. It takes the place of a seed. With a list of voters it is polled in addition, if it is
+ * a substitute that the list lacks (broker/metadata/members_follow.h). */
 static void go_to_controller(struct other *o, const struct formation_message *m)
 {
-    struct core *c = o->formation->core;
-    const struct node_options *options = &c->node->options;
-    struct env_endpoint at;
+    struct formation *f = o->formation;
+    const struct node_options *options = &f->core->node->options;
+    struct node_voter controller = {.node = m->node};
 
-    if ((options->voter_count > 0 && options->seed_count == 0) || m->node < 0 ||
-        has_node_id(o->formation, m->node) || !formation_address(c, m, &at)) {
+    if (m->node < 0 || has_node_id(f, m->node) || !formation_address(f->core, m, &controller.at)) {
         return;
     }
-    go_to(o, &(struct node_voter){m->node, at});
+    if (options->voter_count == 0 || options->seed_count > 0) {
+        go_to(o, &controller);
+    } else if (f->count < (int)COUNT_OF(f->others) &&
+               (peers_knows(f->core, m->node) ||
+                peers_know(f->core, m->node, &controller.at) == OK)) {
+        f->founded = true; /* the cluster exists, and `others` no longer lists only its founders */
+        add(f, &controller);
+    }
 }
 
 /* Records the node id of a seed that forms the cluster with this node. */
@@ -466,11 +478,6 @@ void formation_peer_changed(struct core *on, int32_t node, bool alive)
     if (f != NULL && alive && timer_pending(&f->timer)) {
         look_again(f, 0);
     }
-}
-
-static void add(struct formation *f, const struct node_voter *at)
-{
-    f->others[f->count++] = (struct other){.formation = f, .at = *at, .first = *at};
 }
 
 /* Adds the brokers in the metadata to the nodes that are polled. Any of them can name the controller, so a subset is enough. */

@@ -184,18 +184,61 @@ static int choose(const struct core *c, struct wanted *w, int missing, bool vote
     return missing;
 }
 
-/* Selects the configured voters. A configured voter that is down is promoted only when it returns, because waiting for it to catch up
- * would block other membership changes. */
+/* How strong a member's claim to one of the configured votes is, strongest first. */
+enum claim { CLAIM_LISTED, CLAIM_SUBSTITUTE, CLAIM_NEW_SUBSTITUTE, CLAIM_DRAINED, CLAIM_NONE };
+
+/* True if a configured voter has been drained or removed. */
+static bool has_vacancy(const struct core *c)
+{
+    const struct node_options *o = &c->node->options;
+
+    for (int i = 0; i < o->voter_count; i++) {
+        if (is_gone(c, o->voters[i].node) || cordon_is_set(c->image, o->voters[i].node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node that is down is promoted only when it returns, because waiting for it to catch up would block other membership changes. */
+static enum claim claim_of(const struct core *c, int32_t node, bool votes)
+{
+    bool is_drained = cordon_is_set(c->image, node);
+
+    if (!votes && !is_up(c, node)) {
+        return CLAIM_NONE;
+    }
+    if (is_named(c->node, node)) {
+        return is_drained ? CLAIM_DRAINED : CLAIM_LISTED;
+    }
+    /* An older node looks for the controller only among its configured voters. */
+    if (!may_vote(c, node) || !image_allows(c->image, FEATURE_LEVEL_6)) {
+        return CLAIM_NONE;
+    }
+    if (votes) {
+        return is_drained ? CLAIM_DRAINED : CLAIM_SUBSTITUTE;
+    }
+    return !is_drained && is_steady(c, node) && has_vacancy(c) ? CLAIM_NEW_SUBSTITUTE : CLAIM_NONE;
+}
+
+/* Selects at most as many voters as are configured. */
 static void choose_named(const struct core *c, struct wanted *w)
 {
+    enum claim claims[REPLICA_COUNT_MAX];
     int voters = 0;
 
     for (int i = 0; i < w->count; i++) {
-        int32_t node = replica_node(w->at[i].id);
-
         w->voted[i] = w->at[i].voter;
-        w->at[i].voter = is_named(c->node, node) && (w->voted[i] || is_up(c, node));
-        voters += w->at[i].voter;
+        w->at[i].voter = false;
+        claims[i] = claim_of(c, replica_node(w->at[i].id), w->voted[i]);
+    }
+    for (enum claim claim = CLAIM_LISTED; claim < CLAIM_NONE; claim++) {
+        for (int i = 0; i < w->count && voters < c->node->options.voter_count; i++) {
+            if (claims[i] == claim) {
+                w->at[i].voter = true;
+                voters++;
+            }
+        }
     }
     for (int i = 0; i < w->count && voters == 0; i++) {
         w->at[i].voter = w->voted[i];
@@ -239,10 +282,10 @@ static void skip_replaced(const struct metadata *m, struct wanted *w)
     }
 }
 
-static bool may_take_over(const struct core *c, int32_t node)
+static bool may_take_over(const struct core *c, int32_t node, bool is_chosen)
 {
     return is_up(c, node) && is_steady(c, node) && !cordon_is_set(c->image, node) &&
-           (has_list(c->node) ? is_named(c->node, node) : may_vote(c, node));
+           (has_list(c->node) ? is_chosen || is_named(c->node, node) : may_vote(c, node));
 }
 
 /* If there are fewer than three voters and one of them is drained, makes an undrained node the only voter. Otherwise the quorum would
@@ -256,7 +299,7 @@ static void relieve_drained(const struct core *c, struct wanted *w)
 
         voters += w->at[i].voter;
         drained += w->at[i].voter && cordon_is_set(c->image, node);
-        if (may_take_over(c, node) && (successor < 0 || w->at[i].voter)) {
+        if (may_take_over(c, node, w->at[i].voter) && (successor < 0 || w->at[i].voter)) {
             successor = i;
         }
     }

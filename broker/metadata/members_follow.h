@@ -5,6 +5,9 @@
  * empty disk gets a new replica that replaces the lost one. A node that is unregistered and down loses its replica, even if it
  * is a configured voter.
  *
+ * A configured voter that is drained or removed passes its vote to a substitute: a node that has the controller role, but is not in
+ * the controller's list. So a voter is replaced without restarting the others, which the quorum might not survive.
+ *
  * OWNER  Core 0 of the controller. On other nodes these functions change nothing.
  */
 #pragma once
