@@ -34,7 +34,8 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "placement":
              "balancer": "partition",
              "metrics": "links sqs telemetry balancer", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "metrics restore"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
-               "tools": r"broker/(broker_main|http/api_exchange|cluster/(quorum_rebuild|copied_directory)|outbound/outbound_settings|"
+               "tools": r"broker/(placement/planner|replica/replica_id|"
+                        r"broker_main|http/api_exchange|cluster/(quorum_rebuild|copied_directory)|outbound/outbound_settings|"
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.

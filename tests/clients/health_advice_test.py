@@ -8,7 +8,7 @@ import signal
 import subprocess
 
 from acl_cluster import AUTHORIZER
-from cli import OK, REFUSED, command, rows, weir
+from cli import NOT_FOUND, OK, REFUSED, USAGE, Running, command, retry, rows, weir
 from cluster import Cluster
 from health import finding, findings, is_healthy
 from joining import nodes_of, voters
@@ -228,8 +228,33 @@ def a_drain_is_advised_only_if_it_can_move_every_replica(cluster):
     until(lambda: "drain" in finding(at, "replica", "pair[0]")["advice"], "the advice to drain")
     follow(at, "cluster drain NODE", "--yes", reported=finding(at, "replica"), NODE=3)
     follow(at, "cluster remove NODE", reported=finding(at, "node", "is down"), NODE=3)
+    until(lambda: voters(at) == [1, 2], "two voters")
+    follow(at, "cluster replace NODE", "--yes", NODE=3)
     cluster.members[2].start()
     wait_for_three_nodes(at)
+
+
+def a_stalled_balancer_and_a_topic_without_a_spare_replica_are_reported(cluster):
+    at = cluster.members[0].at
+    weir(at, "topic", "create", "strict", "-p", "3", "-r", "3", "-c", "min.insync.replicas=3")
+    reported = finding(at, "spare", "strict[0]")
+    retry(at, "cluster", "health", "--skip", "spare")
+    weir(at, "cluster", "health", "--skip", "leader", expect=USAGE)
+    follow(at, "topic alter TOPIC -c min.insync.replicas=2", reported=reported, TOPIC="strict")
+    follow(at, "cluster maintenance NODE", NODE=2)
+    assert rows(at, "cluster", "status")[1]["leads"] == 0
+    follow(at, "cluster maintenance NODE --off", NODE=2)
+    weir(at, "cluster", "maintenance", "9", expect=NOT_FOUND)
+    with Running(command(at, "cluster", "drain", "3", "--yes", "--force")):
+        reported = finding(at, "balancer", "stalled")
+    assert "off node 3" in follow(at, "balancer status", reported=reported)[0]
+    follow(at, "balancer cancel", reported=reported)
+    follow(at, "balancer resume")
+    follow(at, "partition move TOPIC --cancel", TOPIC="strict")
+    weir(at, "balancer", "unpin", "pair")
+    weir(at, "topic", "delete", "strict", "--yes")
+    weir(at, "cluster", "add", "3", "--yes")
+    wait_until_healthy(at)
 
 
 def a_lost_majority_is_recovered(cluster):
@@ -268,6 +293,7 @@ def main():
     tests.test(a_group_whose_consumer_lost_its_right_is_detached)
     with Cluster() as cluster:
         tests.test(a_drain_is_advised_only_if_it_can_move_every_replica, cluster)
+        tests.test(a_stalled_balancer_and_a_topic_without_a_spare_replica_are_reported, cluster)
         tests.test(a_lost_majority_is_recovered, cluster)
     tests.test(no_advice_is_left_out)
     tests.end()

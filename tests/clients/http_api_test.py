@@ -344,6 +344,10 @@ def three_nodes_of_which_one_dies():
                 {"name": "still", "partitions": [{"partition_index": 0, "replicas": [1, 2, 3]}]}]), "move")
             accept(answer["responses"][0]["partitions"][0], "move")
         assert 3 in until(lambda: one.get("/reassignments"), "the reassignment")[0]["adding"]
+        assert one.post("/balancer/pause") == [{"result": "paused"}]
+        balancer, = two.get("/balancer")
+        assert (balancer["state"], [move["manual"] for move in balancer["moves"]]) == ("paused", [True]), balancer
+        assert one.post("/balancer/cancel") == [] and one.post("/balancer/resume") == [{"result": "resumed"}]
         cluster.members[2].start()
         until(lambda: one.ask("GET", "/reassignments")[1].get("items") == [], "the end of the reassignment")
         until(lambda: one.status("POST", "/partitions/elect") == 200, "an election")

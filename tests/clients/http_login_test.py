@@ -134,6 +134,7 @@ def a_user_with_few_rights(node, admin):
     assert bob.get("/groups") == health["items"] == [] and health["partial"]
     for method, path, parameters in (("GET", "/topics/private", {}), ("GET", "/topics/private/records", {}), ("GET", "/stats", {}),
                                      ("GET", "/disks", {}), ("GET", "/users", {}), ("GET", "/acls", {}), ("GET", "/quotas", {}),
+                                     ("GET", "/balancer", {}), ("POST", "/balancer/pause", {}), ("POST", "/balancer/cancel", {}),
                                      ("GET", "/reassignments", {}), ("GET", "/settings", {"topic": "public"}), ("DELETE", "/topics/public", {}),
                                      ("POST", "/topics/public/records", {"records": [{}]}), ("POST", "/acls", {"principal": "bob", "cluster": True, "operation": "All"})):
         status, answer = bob.ask(method, path, **parameters)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Replication factor, throttled and cancelled reassignments and preferred leader election, on three nodes."""
+"""Drains, replication factor, throttled and cancelled reassignments and preferred leader election, on three nodes."""
+import re
 import signal
 
-from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, rows, weir
+from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, retry, rows, weir
 from cluster import Cluster, create
 from node import WAIT_S, Tests, until
 
@@ -77,13 +78,55 @@ def a_waiting_move_says_why_and_leaders_can_be_elected(cluster):
     weir(at, "partition", "elect", "absent", expect=NOT_FOUND)
 
 
+def a_drain_is_interrupted_and_repeated(cluster, has_balancer):
+    at, drain = cluster.members[0].at, ("cluster", "drain", "3")
+    weir(at, "topic", "create", "drained", "-p", "2", "-r", "2")
+    weir(at, "partition", "move", "drained", "--onto", "1,3")
+    weir(at, "produce", "drained", "-p", "0", stdin=("x" * 9999 + "\n") * 800)
+    refusal = weir(at, *drain, "--yes", expect=REFUSED)[1]  # "ready" has a replica on each node
+    assert "node 3: " in refusal and "--force" in refusal, refusal
+    weir(at, "topic", "delete", "ready", "--yes")
+    plan = retry(at, *drain, "--dry-run")
+    assert "node 3 is leaving" in plan and re.search(r"node 3: 2 -> 0 replicas, 7.\d MiB -> 0 B, disk", plan), plan
+    assert list(rows(at, *drain, "--dry-run")[0]) == ["topic", "partition", "from", "to", "result"]
+
+    def start_slowly():
+        return Running(command(at, *drain, "--yes", "--throttle", "1KiB"))
+
+    def is_moving():
+        return len(partitions(at, "drained")[0]["replicas"]) == 3
+
+    if has_balancer:
+        with start_slowly() as cancelled:
+            until(is_moving, "the move")
+            assert "node 3 is leaving" in weir(at, "balancer", "status")[0]
+            assert rows(at, "balancer", "cancel", "3")[0]["result"] == "cancelled"
+            assert cancelled.process.wait(WAIT_S) == REFUSED and "was cancelled" in cancelled.errors(), cancelled.errors()
+        until(lambda: not is_moving(), "the reverted move")
+    else:
+        assert "no balancer" in weir(at, "balancer", "status", expect=REFUSED)[1]
+    with start_slowly() as interrupted:
+        until(is_moving, "the move")
+        assert interrupted.stop() == INTERRUPTED and "continue" in interrupted.errors(), interrupted.errors()
+    moved = rows(at, *drain, "--yes", "--throttle", "100MiB")[0]
+    assert (sorted(moved["from"]), sorted(moved["to"]), moved["result"]) == ([1, 3], [1, 2], "moved"), moved
+    assert [sorted(p["replicas"]) for p in partitions(at, "drained")] == [[1, 2]] * 2
+    assert rows(at, "cluster", "add", "3", "--yes")
+
+
 def main():
     tests = Tests()
     with Cluster() as cluster:
         create(cluster, "ready")  # succeeds once all three brokers have registered
+        tests.test(a_drain_is_interrupted_and_repeated, cluster, True)
         for test in (the_replication_factor_changes_without_naming_nodes, a_throttled_move_can_be_cancelled,
                      a_waiting_move_says_why_and_leaders_can_be_elected):
             tests.test(test, cluster)
+    older = Cluster()
+    older.set("weir.feature.level.max=4")
+    with older:
+        create(older, "ready")
+        tests.test(a_drain_is_interrupted_and_repeated, older, False)
     tests.end()
 
 

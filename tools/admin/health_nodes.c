@@ -27,7 +27,36 @@ static void check_controller(struct findings *f, const struct cluster_nodes *n)
     }
 }
 
-static void check_reachable(struct findings *f, const struct cluster_node *n, bool has_controller)
+/* `planned` is the balancer's view of the node, or NULL. */
+static struct bytes advice_for_down(struct arena *arena, const struct cluster_nodes *all,
+                                    const struct cluster_node *n,
+                                    const struct describe_balancer_response_node *planned)
+{
+    struct bytes advice = BYTES(
+        "start it; the end of its log says why it stopped. If it is running, check "
+        "its network link to the controller, and whether its log says that its metadata has "
+        "stopped");
+
+    if (n->replicas == 0 && all->has_controller) {
+        advice = arena_format(arena, "start it, or unregister it: 'weir cluster remove %d'", n->id);
+    } else if (planned != NULL && planned->repair_in_ms > 0) {
+        advice =
+            arena_format(arena,
+                         "%.*s. The balancer starts to replace its replicas in %s, unless you run "
+                         "'weir cluster maintenance %d'",
+                         BYTES_ARG(advice), cli_time_span(arena, planned->repair_in_ms), n->id);
+    }
+    if (cluster_is_voter(all, n->id)) {
+        advice = arena_format(arena,
+                              "%.*s. It is a voter: if it is lost for good, start a new node with "
+                              "the controller role, and run 'weir cluster replace %d'",
+                              BYTES_ARG(advice), n->id);
+    }
+    return advice;
+}
+
+static void check_reachable(struct findings *f, const struct cluster_nodes *all,
+                            const struct cluster_node *n, const struct health_moves *moves)
 {
     struct arena *arena = f->cli->arena;
     struct finding one = {.check = "node", .wrong = true, .since_ms = n->last_fetch_ms};
@@ -35,14 +64,7 @@ static void check_reachable(struct findings *f, const struct cluster_node *n, bo
     if (n->state == NODE_AWAY) {
         one.what =
             arena_format(arena, "node %d at %.*s:%d is down", n->id, BYTES_ARG(n->host), n->port);
-        one.advice =
-            n->replicas > 0 || !has_controller
-                ? BYTES(
-                      "start it; the end of its log says why it stopped. If it is running, check "
-                      "its network link to the controller, and whether its log says that its "
-                      "metadata has stopped")
-                : arena_format(arena, "start it, or unregister it: 'weir cluster remove %d'",
-                               n->id);
+        one.advice = advice_for_down(arena, all, n, balancer_node(moves->balancer, n->id));
         finding_add(f, &one);
     } else if (n->state == NODE_SILENT) {
         one.what = arena_format(arena, "node %d does not answer from here: %s", n->id, n->why);
@@ -62,7 +84,8 @@ static void check_disk(struct findings *f, const struct cluster_node *n)
                                                 " MiB of disk space left",
                                                 n->id, n->disk_free / MIB, n->disk / MIB),
                            .advice = BYTES("shorten retention with 'weir topic alter TOPIC -c "
-                                           "retention.ms=1d', or enlarge the disk")});
+                                           "retention.ms=1d', or enlarge the disk. If other nodes "
+                                           "have room, run 'weir cluster balance'")});
     }
 }
 
@@ -107,21 +130,9 @@ static const struct fault {
      "disk"},
 };
 
-/* Returns NULL if the metadata does not list the topic. */
-static const struct metadata_response_topic *topic_named(const struct cluster_nodes *n,
-                                                         struct bytes name)
-{
-    for (int32_t i = 0; i < n->metadata.topics.len; i++) {
-        if (bytes_equal(n->metadata.topics.at[i].name, name)) {
-            return &n->metadata.topics.at[i];
-        }
-    }
-    return NULL;
-}
-
 static enum kind kind_of(const struct cluster_nodes *n, struct bytes topic, int32_t partition)
 {
-    const struct metadata_response_topic *t = topic_named(n, topic);
+    const struct metadata_response_topic *t = cluster_topic_find(n, topic);
 
     for (int32_t i = 0; t != NULL && i < t->partitions.len; i++) {
         if (t->partitions.at[i].partition_index == partition &&
@@ -360,13 +371,47 @@ static void check_voters(struct findings *f, const struct cluster_nodes *n)
     }
 }
 
-void health_check_nodes(struct findings *f, const struct cluster_nodes *n)
+/* A cluster that is too small for three replicas is not expected to survive the loss of a node. Two voters beside other nodes are
+ * still reported, because they are what remains of a quorum that did. */
+static void check_quorum(struct findings *f, const struct cluster_nodes *n)
+{
+    const int32_t voters = n->quorum.current_voters.len;
+    int32_t nodes = n->count;
+
+    for (int32_t i = 0; voters > 1 && i < voters; i++) {
+        nodes += cluster_node_find(n, n->quorum.current_voters.at[i].replica_id) == NULL;
+    }
+    if (n->has_quorum && voters < HEALTH_VOTERS_MIN && nodes >= HEALTH_VOTERS_MIN) {
+        finding_add(
+            f,
+            &(struct finding){
+                .check = "quorum",
+                .wrong = true,
+                .what = bytes_of(voters == 1 ? "the metadata quorum has only one voter, so the "
+                                               "cluster has no controller if that node stops"
+                                             : "the metadata quorum has only two voters, so the "
+                                               "cluster has no controller if either stops"),
+                .advice = bytes_of(voters == 1 ? "run three nodes that have the controller role: "
+                                                 "see \"Change the voters\" in docs/clusters.md. "
+                                                 "If one voter is intended, add --skip quorum"
+                                               : HEALTH_VOTER_ADVICE)});
+    } else if (n->has_quorum && voters < HEALTH_VOTERS_MIN && nodes > 1 &&
+               f->cli->format == CLI_TABLE) {
+        cli_note(
+            f->cli,
+            "with fewer than three voters, the metadata quorum does not survive the loss of one");
+    }
+}
+
+void health_check_nodes(struct findings *f, const struct cluster_nodes *n,
+                        const struct health_moves *moves)
 {
     check_controller(f, n);
     for (int32_t i = 0; i < n->count; i++) {
-        check_reachable(f, &n->at[i], n->has_controller);
+        check_reachable(f, n, &n->at[i], moves);
         check_disk(f, &n->at[i]);
         check_storage(f, n, &n->at[i]);
     }
     check_voters(f, n);
+    check_quorum(f, n);
 }

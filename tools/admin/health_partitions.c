@@ -4,10 +4,11 @@
  */
 #include "tools/admin/health.h"
 
+#include "broker/placement/planner.h"
 #include "tools/admin/cordon.h"
 #include "tools/admin/min_isr.h"
 
-enum { NAMED_MAX = 5 };
+enum { NAMED_MAX = 5, FAULT_TOLERANT_REPLICAS = 3, PERCENT = 100 };
 
 void health_problem_add(struct arena *arena, struct health_problem *p, struct bytes topic,
                         int32_t partition)
@@ -36,6 +37,8 @@ enum condition {
     BELOW_MINIMUM,
     REPLICA_DOWN,
     CATCHING_UP,
+    MOVING,
+    NO_SPARE,
     WELL
 };
 
@@ -64,6 +67,13 @@ static const struct {
         {"replica", "replicas are catching up",
          "do not stop a node until they are in sync. If that takes long, see the logs of the nodes "
          "that 'weir cluster status' shows as behind"},
+    [MOVING] = {"replica", "new replicas of a reassignment are catching up",
+                "wait until they are in sync; 'weir cluster status' shows the time left"},
+    [NO_SPARE] = {"spare",
+                  "acks=all is refused as soon as one node stops, because min.insync.replicas "
+                  "requires every replica",
+                  "add a replica, or lower the setting with 'weir topic alter TOPIC -c "
+                  "min.insync.replicas=2'"},
 };
 
 static int32_t replicas_up(const struct cluster_nodes *n,
@@ -101,16 +111,54 @@ static bool can_drain(struct cli *c, const struct cluster_nodes *n)
     return can;
 }
 
-static struct bytes advice_for(struct cli *c, const struct cluster_nodes *n, enum condition is)
+/* False if the replicas of the nodes that are down are known to exceed the room on the others. `d` may be NULL. */
+static bool may_fit(const struct describe_balancer_response *d)
 {
-    return is == REPLICA_DOWN && can_drain(c, n) ? BYTES(
-                                                       "start the missing nodes, or move their "
-                                                       "replicas with 'weir cluster drain NODE'")
-                                                 : bytes_of(conditions[is].advice);
+    int64_t room = 0;
+
+    for (int32_t i = 0; d != NULL && i < d->nodes.len; i++) {
+        const struct describe_balancer_response_node *n = &d->nodes.at[i];
+
+        if (n->is_down) {
+            room -= MAX(n->bytes, 0);
+        } else if (n->disk_bytes < 0) {
+            return true;
+        } else if (!n->is_cordoned) {
+            room += MAX(n->disk_free_bytes -
+                            n->disk_bytes / PERCENT * (PERCENT - PLANNER_REPAIR_LIMIT_PERCENT),
+                        0);
+        }
+    }
+    return room >= 0;
 }
 
-static enum condition condition_of(const struct cluster_nodes *n,
-                                   const struct metadata_response_partition *p, int64_t minimum)
+static struct bytes advice_for(struct cli *c, const struct cluster_nodes *n,
+                               const struct health_moves *moves, enum condition is)
+{
+    return is == REPLICA_DOWN && may_fit(moves->balancer) && can_drain(c, n)
+               ? BYTES(
+                     "start the missing nodes, or move their "
+                     "replicas with 'weir cluster drain NODE'")
+               : bytes_of(conditions[is].advice);
+}
+
+static bool
+has_old_replicas_in_sync(const struct metadata_response_partition *p,
+                         const struct list_partition_reassignments_response_partition *move)
+{
+    for (int32_t i = 0; i < p->replica_nodes.len; i++) {
+        if (!numbers_have(&p->isr_nodes, p->replica_nodes.at[i]) &&
+            !numbers_have(&move->adding_replicas, p->replica_nodes.at[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* `move` is the partition's running reassignment, or NULL. */
+static enum condition
+condition_of(const struct cluster_nodes *n, const struct metadata_response_partition *p,
+             int64_t minimum, const struct list_partition_reassignments_response_partition *move)
 {
     int32_t count = p->replica_nodes.len, up = replicas_up(n, p);
 
@@ -121,22 +169,28 @@ static enum condition condition_of(const struct cluster_nodes *n,
         return BELOW_MINIMUM;
     }
     if (p->isr_nodes.len < count) {
-        return up < count ? REPLICA_DOWN : CATCHING_UP;
+        return up < count                                          ? REPLICA_DOWN
+               : move != NULL && has_old_replicas_in_sync(p, move) ? MOVING
+                                                                   : CATCHING_UP;
     }
-    return WELL;
+    return count >= FAULT_TOLERANT_REPLICAS && minimum >= count ? NO_SPARE : WELL;
 }
 
-void health_check_partitions(struct findings *f, const struct cluster_nodes *n)
+void health_check_partitions(struct findings *f, const struct cluster_nodes *n,
+                             const struct health_moves *moves)
 {
     struct health_problem found[WELL] = {0};
-    struct min_isr minimums = min_isr_load(f->cli, &n->metadata.topics, true);
+    struct min_isr minimums =
+        min_isr_load(f->cli, &n->metadata.topics, n->count < FAULT_TOLERANT_REPLICAS);
 
     for (int32_t i = 0; i < n->metadata.topics.len; i++) {
         const struct metadata_response_topic *t = &n->metadata.topics.at[i];
         int64_t minimum = min_isr_of(&minimums, t->name);
 
         for (int32_t k = 0; k < t->partitions.len; k++) {
-            enum condition is = condition_of(n, &t->partitions.at[k], minimum);
+            enum condition is = condition_of(
+                n, &t->partitions.at[k], minimum,
+                moves_find(&moves->running, t->name, t->partitions.at[k].partition_index));
 
             if (is != WELL &&
                 !(is == CATCHING_UP &&
@@ -150,9 +204,10 @@ void health_check_partitions(struct findings *f, const struct cluster_nodes *n)
         if (found[i].count == 0) {
             continue;
         }
-        health_problem_report(f, &found[i],
-                              (struct finding){.check = conditions[i].check,
-                                               .what = bytes_of(conditions[i].what),
-                                               .advice = advice_for(f->cli, n, (enum condition)i)});
+        health_problem_report(
+            f, &found[i],
+            (struct finding){.check = conditions[i].check,
+                             .what = bytes_of(conditions[i].what),
+                             .advice = advice_for(f->cli, n, moves, (enum condition)i)});
     }
 }

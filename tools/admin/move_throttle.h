@@ -1,11 +1,11 @@
-/* tools/admin/move_throttle.h: --throttle of the commands that reassign replicas.
+/* tools/admin/move_throttle.h: --throttle for the moves that a command starts itself.
  *
  * It uses Kafka's replication throttle settings, so it works with both Weir and Kafka. It sets a rate on every broker, and marks each
  * reassigned topic as throttled. Functions print their errors and return an exit code.
  */
 #pragma once
 
-#include "tools/admin/move_plan.h"
+#include "tools/admin/moves.h"
 #include "tools/cli/cli.h"
 
 /* Sets *out to the value of --throttle in bytes per second, or to 0 if the option is not given. */

@@ -9,7 +9,6 @@
 
 #include "base/env_linux.h"
 #include "schema/alter_partition_reassignments.h"
-#include "tools/admin/cordon.h"
 #include "tools/admin/move_throttle.h"
 
 #include <stdio.h>
@@ -29,21 +28,6 @@ struct portion {
     enum kafka_error errors[MOVES_AT_ONCE];
     struct bytes messages[MOVES_AT_ONCE];
 };
-
-int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world *w)
-{
-    *w = (struct plan_world){.arena = c->arena,
-                             .nodes = ARENA_ARRAY(c->arena, struct plan_node, n->count),
-                             .node_count = n->count,
-                             .topics = &n->metadata.topics};
-    for (int32_t i = 0; w->nodes != NULL && i < n->count; i++) {
-        bool up = n->at[i].state == NODE_UP, drained = up && node_is_cordoned(c, n->at[i].id);
-
-        w->nodes[i] = (struct plan_node){
-            .id = n->at[i].id, .rack = n->at[i].rack, .takes = up && !drained, .leaves = drained};
-    }
-    return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "out of memory for a plan") : CLI_OK;
-}
 
 /* ---- reassignments in progress ---- */
 
@@ -298,6 +282,10 @@ static int wait_for(struct cli *c, struct portion *p, int32_t done, int32_t all)
     if (c->terminal_err && !p->cancels && (w.moving > 0 || done + p->count == all)) {
         (void)fputc('\n', stderr);
     }
+    if (w.moving > 0 && done + p->count < all) {
+        cli_note(c, "%d of %d moves have not started; run the command again to finish them",
+                 all - done - p->count, all);
+    }
     if (w.moving > 0) {
         return cli_fail(c, CLI_INTERRUPTED,
                         "the reassignments that have started continue; 'weir partition list' shows "
@@ -313,6 +301,16 @@ static int wait_for(struct cli *c, struct portion *p, int32_t done, int32_t all)
 
 /* ---- rows ---- */
 
+static struct cli_table *begin_rows(struct cli *c, bool with_reasons)
+{
+    static const struct cli_column columns[] = {
+        {"TOPIC", "topic", CLI_TEXT},   {"PARTITION", "partition", CLI_NUMBER},
+        {"FROM", "from", CLI_NUMBERS},  {"TO", "to", CLI_NUMBERS},
+        {"RESULT", "result", CLI_TEXT}, {"REASON", "reason", CLI_TEXT}};
+
+    return cli_table_begin(c, columns, (int)COUNT_OF(columns) - (with_reasons ? 0 : 1));
+}
+
 static void add_row(struct cli *c, struct cli_table *t, const struct move *m, struct bytes result)
 {
     cli_cell(t, m->topic);
@@ -320,6 +318,34 @@ static void add_row(struct cli *c, struct cli_table *t, const struct move *m, st
     cli_cell(t, numbers_text(c->arena, &m->from));
     cli_cell(t, numbers_text(c->arena, &m->to));
     cli_cell(t, result);
+}
+
+int moves_print(struct cli *c, const struct move_plan *plan, const char *result)
+{
+    bool with_reasons = c->format == CLI_TABLE && plan->count > 0 && plan->at[0].reason.len > 0;
+    struct cli_table *t = begin_rows(c, with_reasons);
+
+    for (int32_t i = 0; i < plan->count; i++) {
+        add_row(c, t, &plan->at[i], bytes_of(result));
+        if (with_reasons) {
+            cli_cell(t, plan->at[i].reason);
+        }
+    }
+    return cli_table_end(t);
+}
+
+bool moves_warn_of_fewer_replicas(const struct cli *c, const struct move_plan *plan)
+{
+    for (int32_t i = 0; i < plan->count; i++) {
+        const struct move *m = &plan->at[i];
+        if (m->to.len < m->from.len) {
+            cli_note(c, "warning: this reduces the replication factor of %.*s from %d to %d%s",
+                     BYTES_ARG(m->topic), m->from.len, m->to.len,
+                     m->to.len == 1 ? "; losing that node's disk then loses the data" : "");
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Prints a row or an error for each move. Returns the number of failures. */
@@ -343,12 +369,10 @@ static int add_results(struct cli *c, struct cli_table *t, const struct portion 
 
 static int run(struct cli *c, const struct move_plan *plan, bool cancels)
 {
-    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
-                                                {"PARTITION", "partition", CLI_NUMBER},
-                                                {"FROM", "from", CLI_NUMBERS},
-                                                {"TO", "to", CLI_NUMBERS},
-                                                {"RESULT", "result", CLI_TEXT}};
-    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        return moves_print(c, plan, "planned");
+    }
+    struct cli_table *t = begin_rows(c, false);
     int exit = CLI_OK, failed = 0;
     int32_t done = 0;
 
@@ -356,11 +380,6 @@ static int run(struct cli *c, const struct move_plan *plan, bool cancels)
         struct portion p = {.moves = plan->at + done,
                             .count = MIN(plan->count - done, MOVES_AT_ONCE),
                             .cancels = cancels};
-        if (cli_has(c, CLI_OPT_DRY_RUN)) {
-            add_row(c, t, p.moves, BYTES("planned"));
-            done++;
-            continue;
-        }
         exit = submit_moves(c, &p);
         exit = exit == CLI_OK ? wait_for(c, &p, done, plan->count) : exit;
         if (exit == CLI_OK) {

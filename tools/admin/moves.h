@@ -2,12 +2,25 @@
 #pragma once
 
 #include "schema/list_partition_reassignments.h"
-#include "tools/admin/move_plan.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli.h"
 
-/* Builds the planner's input. Nodes that are up and not cordoned can accept replicas. */
-int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world *w);
+struct move {
+    struct bytes topic;
+    int32_t partition;
+    struct int32_array from, to; /* node ids; the first is the preferred leader */
+    struct bytes reason;         /* null if the user chose the move */
+};
+
+struct move_plan {
+    struct move *at; /* grouped by topic */
+    int32_t count;
+};
+
+/* Prints a row with this result for each move. Only a table shows the reasons. */
+int moves_print(struct cli *c, const struct move_plan *plan, const char *result);
+/* Warns and returns true if a move lowers a replication factor. */
+bool moves_warn_of_fewer_replicas(const struct cli *c, const struct move_plan *plan);
 /* Runs a plan under --throttle and prints a row for each move; with --dry-run only prints. Ctrl-C stops the waiting,
  * but the reassignments that have started continue. */
 int moves_run(struct cli *c, const struct move_plan *plan);

@@ -40,6 +40,52 @@ struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id
     return NULL;
 }
 
+struct metadata_response_topic *cluster_topic_find(const struct cluster_nodes *n, struct bytes name)
+{
+    const struct metadata_response_topics *all = &n->metadata.topics;
+    int32_t at = LOWER_BOUND(i, all->len, bytes_compare(all->at[i].name, name) < 0);
+
+    return at < all->len && bytes_equal(all->at[at].name, name) ? &all->at[at] : NULL;
+}
+
+struct metadata_response_partition *cluster_partition_find(const struct cluster_nodes *n,
+                                                           struct bytes topic, int32_t partition)
+{
+    const struct metadata_response_topic *t = cluster_topic_find(n, topic);
+
+    /* Weir lists partitions in order, so the first guess is right. Kafka does not. */
+    for (int64_t i = 0; t != NULL && partition >= 0 && i < t->partitions.len; i++) {
+        struct metadata_response_partition *p =
+            &t->partitions.at[(partition + i) % t->partitions.len];
+
+        if (p->partition_index == partition) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+bool cluster_is_voter(const struct cluster_nodes *n, int32_t id)
+{
+    for (int32_t i = 0; n->has_quorum && i < n->quorum.current_voters.len; i++) {
+        if (n->quorum.current_voters.at[i].replica_id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int node_id_argument(const struct cli *c, int32_t *out)
+{
+    int64_t id;
+
+    if (bytes_to_i64(c->arguments[0], &id) != OK || id < 0 || id > INT32_MAX) {
+        return cli_fail(c, CLI_USAGE, "expected a node id; 'weir cluster status' lists them");
+    }
+    *out = (int32_t)id;
+    return CLI_OK;
+}
+
 /* ---- the node list ---- */
 
 static struct cluster_node *add_node(struct cluster_nodes *n, int32_t id, struct bytes host,
@@ -239,7 +285,7 @@ void leaders_check(struct cli *c, const struct metadata_response *m)
 static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
 {
     *out = (struct cluster_nodes){0};
-    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(c->client == NULL ? cluster_nodes_connect(c) : CLI_OK);
     CLI_TRY(
         cli_check(c, client_metadata(c->client, c->arena, NULL, 0, &out->metadata), "metadata"));
     leaders_check(c, &out->metadata);
@@ -304,4 +350,19 @@ bool numbers_have(const struct int32_array *numbers, int32_t one)
         }
     }
     return false;
+}
+
+struct int32_array numbers_without(struct arena *arena, const struct int32_array *all,
+                                   const struct int32_array *left_out)
+{
+    struct int32_array out = int32_array_new(arena, all->len);
+    int32_t len = 0;
+
+    for (int32_t i = 0; i < out.len; i++) {
+        if (!numbers_have(left_out, all->at[i])) {
+            out.at[len++] = all->at[i];
+        }
+    }
+    out.len = len;
+    return out;
 }

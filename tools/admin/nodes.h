@@ -60,6 +60,17 @@ enum quorum_result cluster_quorum(const struct cli *c,
                                   struct describe_quorum_response_partition *out);
 /* Returns NULL if the cluster has no such node. */
 struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id);
+/* Returns NULL if the metadata has no such topic or partition. */
+struct metadata_response_topic *cluster_topic_find(const struct cluster_nodes *n,
+                                                   struct bytes name);
+struct metadata_response_partition *cluster_partition_find(const struct cluster_nodes *n,
+                                                           struct bytes topic, int32_t partition);
+/* False also if the quorum is unknown. */
+bool cluster_is_voter(const struct cluster_nodes *n, int32_t id);
+/* Parses the command's first argument. Prints any error and returns an exit code. */
+int node_id_argument(const struct cli *c, int32_t *out);
 /* Formats a list as "1,2,3". */
 struct bytes numbers_text(struct arena *arena, const struct int32_array *numbers);
 bool numbers_have(const struct int32_array *numbers, int32_t one);
+struct int32_array numbers_without(struct arena *arena, const struct int32_array *all,
+                                   const struct int32_array *left_out);

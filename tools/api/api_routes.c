@@ -42,6 +42,10 @@ const struct api_route api_routes[] = {
     COMMAND(GET, "/partitions", VIEW, partition_list, MAY("topic"), P("unhealthy", UNHEALTHY), P("internal", INTERNAL)),
     COMMAND(POST, "/partitions/elect", CHANGE, partition_elect, MAY("topic"), PARTITIONS, DRY_RUN),
     FUNCTION(GET, "/reassignments", VIEW, reassignments, NONE),
+    COMMAND(GET, "/balancer", VIEW, balancer_status, NONE),
+    COMMAND(POST, "/balancer/pause", CHANGE, balancer_pause, NONE),
+    COMMAND(POST, "/balancer/resume", CHANGE, balancer_resume, NONE),
+    COMMAND(POST, "/balancer/cancel", CHANGE, balancer_cancel, MAY("node"), DRY_RUN),
 
     COMMAND(GET, "/topics", VIEW, topic_list, P("internal", INTERNAL)),
     FUNCTION(GET, "/topic-summaries", VIEW, topic_summaries, P("internal", INTERNAL)),

@@ -252,6 +252,9 @@ int cli_confirm(const struct cli *c, const char *what);
 
 /* As a terminal may get it: control characters, direction overrides, and bytes that are not UTF-8, as "\x1b". */
 struct bytes cli_plain(struct arena *arena, struct bytes text);
+/* A number of bytes or milliseconds as a table shows it, or "unknown" if it is negative. */
+const char *cli_size(struct arena *arena, int64_t bytes);
+const char *cli_time_span(struct arena *arena, int64_t ms);
 /* As a shell takes it for one word. */
 struct bytes cli_quoted(struct arena *arena, struct bytes text);
 

@@ -33,7 +33,7 @@ static const struct {
     {"Manage schemas", {"schema"}},
     {"Control access", {"user", "token", "acl", "quota"}},
     {"Change settings", {"config", "feature"}},
-    {"Operate a cluster", {"cluster", "partition", "raft"}},
+    {"Operate a cluster", {"cluster", "balancer", "partition", "raft"}},
     {"Use tiered storage", {"remote"}},
     {"Migrate or mirror a cluster", {"link"}},
     {"Diagnose problems", {"doctor", "health", "log", "telemetry"}},

@@ -110,6 +110,22 @@ static void size_text(int64_t bytes, char room[MOMENT_TEXT_BYTES])
     (void)snprintf(room, MOMENT_TEXT_BYTES, "%.1f %s", size, units[unit]);
 }
 
+const char *cli_size(struct arena *arena, int64_t bytes)
+{
+    char text[MOMENT_TEXT_BYTES];
+
+    size_text(bytes, text);
+    return bytes < 0 ? "unknown" : cli_cstr(arena, bytes_of(text));
+}
+
+const char *cli_time_span(struct arena *arena, int64_t ms)
+{
+    char text[DURATION_TEXT_BYTES];
+
+    duration_text(MAX(ms, 0), text);
+    return ms < 0 ? "unknown" : cli_cstr(arena, bytes_of(text));
+}
+
 /* As the table shows the cell; `room` may be what holds it. */
 static struct bytes shown(enum cli_column_kind kind, struct bytes text,
                           char room[MOMENT_TEXT_BYTES])

@@ -44,6 +44,13 @@ static void print_finding(struct findings *f, const struct finding *one)
 
 void finding_add(struct findings *f, const struct finding *one)
 {
+    struct bytes skipped;
+
+    for (int i = 0; cli_value_at(f->cli, CLI_OPT_SKIP, i, &skipped); i++) {
+        if (bytes_equal(skipped, bytes_of(one->check))) {
+            return;
+        }
+    }
     f->wrong += one->wrong;
     if (f->cli->format == CLI_TABLE) {
         print_finding(f, one);

@@ -23,7 +23,7 @@ struct findings {
 };
 
 void findings_begin(struct cli *c, struct findings *f);
-/* Human-readable output is printed at once, because later checks may be slow. */
+/* Human-readable output is printed at once, because later checks may be slow. Drops the finding if --skip names its check. */
 void finding_add(struct findings *f, const struct finding *one);
 /* Returns CLI_CHECK if any finding was a problem. */
 int findings_end(struct findings *f);

@@ -35,12 +35,7 @@ static const char *role_of(const struct cluster_nodes *n, int32_t node)
         node == (n->has_quorum ? n->quorum.leader_id : n->metadata.controller_id)) {
         return "controller";
     }
-    for (int32_t i = 0; n->has_quorum && i < n->quorum.current_voters.len; i++) {
-        if (n->quorum.current_voters.at[i].replica_id == node) {
-            return "voter";
-        }
-    }
-    return n->has_quorum ? "observer" : NULL;
+    return cluster_is_voter(n, node) ? "voter" : n->has_quorum ? "observer" : NULL;
 }
 
 /* Prints one line with the total progress of all reassignments. */
@@ -66,6 +61,25 @@ static void print_moves(struct cli *c, const struct metadata_response *m)
         (void)printf("%d partition%s being reassigned: %" PRId64 " %% copied%s%s%s\n", p.count,
                      p.count == 1 ? "" : "s", move_percent(copied, all), left_ms < 0 ? "" : ", ",
                      left, left_ms < 0 ? "" : " left");
+    }
+}
+
+/* Prints nothing while the balancer is idle and no node is in maintenance. */
+static void print_balancer(struct cli *c, const struct cluster_nodes *n)
+{
+    const struct describe_balancer_response *d = NULL;
+
+    if (!n->has_controller || n->denied || balancer_describe_if_any(c, &d) != OK || d == NULL) {
+        return;
+    }
+    if (d->state != BALANCER_IDLE && d->state != BALANCER_STARTING) {
+        (void)printf("balancer %s: %s\n", balancer_state_name(d->state),
+                     cli_cstr(c->arena, balancer_progress_text(c->arena, d)));
+    }
+    for (int32_t i = 0; i < d->nodes.len; i++) {
+        if (d->nodes.at[i].in_maintenance) {
+            (void)printf("node %d is in maintenance\n", d->nodes.at[i].node_id);
+        }
     }
 }
 
@@ -99,6 +113,7 @@ int command_cluster_status(struct cli *c)
 
         (void)printf("cluster %.*s%.*s\n", BYTES_ARG(n.metadata.cluster_id), BYTES_ARG(level));
         print_moves(c, &n.metadata);
+        print_balancer(c, &n);
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < n.count; i++) {
@@ -125,11 +140,20 @@ int command_cluster_health(struct cli *c)
 {
     struct cluster_nodes n;
     struct findings f;
+    struct bytes skipped;
 
+    for (int i = 0; cli_value_at(c, CLI_OPT_SKIP, i, &skipped); i++) {
+        if (!bytes_equal(skipped, BYTES("quorum")) && !bytes_equal(skipped, BYTES("spare"))) {
+            return cli_fail(c, CLI_USAGE, "--skip %.*s: expected quorum or spare",
+                            BYTES_ARG(skipped));
+        }
+    }
     CLI_TRY(cluster_nodes_load(c, &n));
     findings_begin(c, &f);
-    health_check_nodes(&f, &n);
-    health_check_partitions(&f, &n);
+    const struct health_moves moves = health_check_moves(&f, &n);
+
+    health_check_nodes(&f, &n, &moves);
+    health_check_partitions(&f, &n, &moves);
     health_check_placement(&f, &n);
     tls_health_check(&f, &n);
     link_health_check(&f);

@@ -1,75 +1,60 @@
-/* tools/commands/cmd_move.c: reassignments by node: `weir cluster drain`, `add`, `balance` and `remove`.
+/* tools/commands/cmd_move.c: the commands about one node or all: `weir cluster drain`, `add`, `balance`, `remove` and `replace`.
  *
- * WHY      Operators add and remove nodes, so these commands compute the replica lists that the Kafka API needs.
+ * FAILURE  Each starts from the cluster's present state, so it can be interrupted and repeated.
  */
 #include "tools/cli/cli_internal.h"
 
 #include "schema/elect_leaders.h"
 #include "schema/unregister_broker.h"
-#include "tools/admin/cluster.h"
 #include "tools/admin/cordon.h"
-#include "tools/admin/moves.h"
-#include "tools/admin/nodes.h"
+#include "tools/admin/health.h"
+#include "tools/admin/intent.h"
+#include "tools/admin/move_throttle.h"
 
 #include <stdio.h>
 
-/* ---- drain, balance and add ---- */
+enum { VOTE_POLL_MS = 250, VOTE_POLLS_MAX = 40, FENCING_POLL_MS = 1000, FENCING_POLLS_MAX = 20 };
 
-/* Confirms and runs the plan. If `drained` is not NULL, that node is cordoned after the confirmation. */
-static int run_plan(struct cli *c, const struct move_plan *plan, const char *why,
-                    const struct cluster_node *drained)
+/* Finds a broker or a controller. Returns NULL if there is neither. */
+static const struct cluster_node *node_of(struct cli *c, const struct cluster_nodes *n, int32_t id)
 {
-    if (plan->count > 0 && !cli_has(c, CLI_OPT_DRY_RUN)) {
-        struct bytes question = arena_format(c->arena, "Move replicas of %d partition%s %s%c",
-                                             plan->count, plan->count == 1 ? "" : "s", why, 0);
-        CLI_TRY(question.at == NULL ? CLI_REFUSED : cli_confirm(c, (const char *)question.at));
-    }
-    if (drained != NULL && !cli_has(c, CLI_OPT_DRY_RUN)) {
-        CLI_TRY(node_cordon(c, drained->id, true));
-    }
-    if (plan->count == 0) {
-        cli_note(c, "no replicas need to move");
-        return CLI_OK;
-    }
-    return moves_run(c, plan);
+    const struct cluster_node *broker = cluster_node_find(n, id);
+
+    return broker != NULL ? broker : controller_node_find(c, n, id);
 }
 
-/* Loads the nodes, and finds the one whose id is the first argument. */
-static int find_node(struct cli *c, struct cluster_nodes *n, struct cluster_node **out)
+/* Loads the nodes, and checks that the first argument is the id of one. */
+static int find_node(struct cli *c, struct cluster_nodes *n, int32_t *id)
 {
-    int64_t id;
-
-    if (bytes_to_i64(c->arguments[0], &id) != OK || id < 0 || id > INT32_MAX) {
-        return cli_fail(c, CLI_USAGE, "expected a node id; 'weir cluster status' lists them");
-    }
+    CLI_TRY(node_id_argument(c, id));
     CLI_TRY(cluster_nodes_load(c, n));
-    *out = cluster_node_find(n, (int32_t)id);
-    *out = *out == NULL ? controller_node_find(c, n, (int32_t)id) : *out;
-    return *out == NULL ? cli_fail(c, CLI_NOT_FOUND, "there is no node %" PRId64, id) : CLI_OK;
+    return node_of(c, n, *id) == NULL ? cli_fail(c, CLI_NOT_FOUND, "there is no node %d", *id)
+                                      : CLI_OK;
+}
+
+/* ---- drain, balance and add ---- */
+
+static int confirm_and_run(struct cli *c, struct intent *i, const char *why)
+{
+    CLI_TRY(intent_plan(c, i));
+    const int32_t count = i->preview.move_count;
+
+    if ((count > 0 || i->preview.error_code != KAFKA_NONE) && !cli_has(c, CLI_OPT_DRY_RUN)) {
+        struct bytes question =
+            arena_format(c->arena, "Move replicas of %d partition%s (%s) %s", count,
+                         count == 1 ? "" : "s", cli_size(c->arena, i->preview.move_bytes), why);
+
+        CLI_TRY(cli_confirm(c, cli_cstr(c->arena, question)));
+    }
+    return intent_run(c, i);
 }
 
 int command_cluster_drain(struct cli *c)
 {
-    struct cluster_nodes n = {0};
-    struct plan_world w;
-    struct cluster_node *leaving = NULL;
+    struct intent i = {.request.action = BALANCER_DRAIN};
 
-    CLI_TRY(find_node(c, &n, &leaving));
-    CLI_TRY(moves_world(c, &n, &w));
-    ASSERT(leaving != NULL);
-    for (int32_t i = 0; i < w.node_count; i++) {
-        w.nodes[i].leaves = w.nodes[i].leaves || w.nodes[i].id == leaving->id;
-        w.nodes[i].takes = w.nodes[i].takes && !w.nodes[i].leaves;
-    }
-    struct move_plan plan = plan_drain(&w);
-    if (plan.stuck > 0) {
-        return cli_fail(c, CLI_REFUSED,
-                        "no other node can take %d replica%s\n"
-                        "  add a node first, or lower the replication factor with 'weir topic "
-                        "alter TOPIC -r N'",
-                        plan.stuck, plan.stuck == 1 ? "" : "s");
-    }
-    return run_plan(c, &plan, "to other nodes", n.count > 1 || leaving != n.at ? leaving : NULL);
+    CLI_TRY(find_node(c, &i.nodes, &i.request.node_id));
+    return confirm_and_run(c, &i, "to other nodes");
 }
 
 /* Runs a preferred leader election for all partitions. */
@@ -125,29 +110,11 @@ static void show_elections(const struct cli *c, const struct metadata_response_t
     }
 }
 
-/* If `only` is not NULL, it is the only node that gets new replicas. */
-static int balance(struct cli *c, const struct cluster_nodes *n, const struct cluster_node *only)
+static int balance(struct cli *c, struct intent *i, const char *why)
 {
-    struct plan_world w;
-
-    CLI_TRY(moves_world(c, n, &w));
-    for (int32_t i = 0; i < n->count; i++) {
-        if (n->at[i].state != NODE_UP) {
-            return cli_fail(
-                c, CLI_REFUSED,
-                "node %d does not respond: start it, or drain and remove it, before balancing",
-                n->at[i].id);
-        }
-    }
-    if (only != NULL) {
-        w.nodes[only - n->at].takes = true;
-        w.only = &w.nodes[only - n->at];
-    }
-    struct move_plan plan = plan_balance(&w);
-    CLI_TRY(run_plan(
-        c, &plan, only == NULL ? "to balance the cluster" : "to give this node its share", NULL));
+    CLI_TRY(confirm_and_run(c, i, why));
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
-        show_elections(c, &n->metadata.topics, &plan);
+        show_elections(c, &i->nodes.metadata.topics, &i->plan);
         return CLI_OK;
     }
     return elect_first(c);
@@ -155,41 +122,51 @@ static int balance(struct cli *c, const struct cluster_nodes *n, const struct cl
 
 int command_cluster_balance(struct cli *c)
 {
-    struct cluster_nodes n;
+    struct intent i = {.request = {.action = BALANCER_BALANCE, .node_id = -1}};
 
-    CLI_TRY(cluster_nodes_load(c, &n));
-    return balance(c, &n, NULL);
+    CLI_TRY(cluster_nodes_load(c, &i.nodes));
+    return balance(c, &i, "to balance the cluster");
 }
 
 int command_cluster_add(struct cli *c)
 {
-    struct cluster_nodes n = {0};
-    struct cluster_node *coming = NULL;
-    int exit = find_node(c, &n, &coming);
+    struct intent i = {.request.action = BALANCER_ADD};
+    int exit = find_node(c, &i.nodes, &i.request.node_id);
 
-    if (exit == CLI_NOT_FOUND && n.count > 0) {
-        (void)fprintf(stderr, "  start it first: weir broker --seed %.*s:%d --set node.id=%.*s\n",
-                      BYTES_ARG(n.at[0].host), n.at[0].port, BYTES_ARG(c->arguments[0]));
+    if (exit == CLI_NOT_FOUND && i.nodes.count > 0) {
+        (void)fprintf(stderr, "  start it first: weir broker --seed %.*s:%d --set node.id=%d\n",
+                      BYTES_ARG(i.nodes.at[0].host), i.nodes.at[0].port, i.request.node_id);
     }
     CLI_TRY(exit);
-    ASSERT(coming != NULL);
-    if (!cli_has(c, CLI_OPT_DRY_RUN)) {
-        CLI_TRY(node_cordon(c, coming->id, false));
+    if (cluster_node_find(&i.nodes, i.request.node_id) == NULL) { /* it is only a controller */
+        return cli_has(c, CLI_OPT_DRY_RUN) ? CLI_OK : node_cordon(c, i.request.node_id, false);
     }
-    return cluster_node_find(&n, coming->id) != NULL ? balance(c, &n, coming) : CLI_OK;
+    return balance(c, &i, "to give this node its share");
 }
 
-/* ---- remove ---- */
+/* ---- remove and replace ---- */
+
+static int check_down(const struct cli *c, const struct cluster_node *node)
+{
+    return node->state == NODE_AWAY ? CLI_OK
+                                    : cli_fail(c, CLI_REFUSED,
+                                               "node %d is still running: stop it, and try again "
+                                               "when 'weir cluster status' shows it as down",
+                                               node->id);
+}
 
 int command_cluster_remove(struct cli *c)
 {
-    struct unregister_broker_request rq;
+    struct unregister_broker_request rq = {0};
     struct unregister_broker_response rs;
     struct cluster_nodes n = {0};
-    struct cluster_node *leaving = NULL;
 
-    CLI_TRY(find_node(c, &n, &leaving));
-    ASSERT(leaving != NULL);
+    CLI_TRY(find_node(c, &n, &rq.broker_id));
+    const struct cluster_node *leaving = node_of(c, &n, rq.broker_id);
+
+    if (leaving == NULL) {
+        return cli_no_memory(c);
+    }
     if (leaving->replicas > 0) {
         return cli_fail(c, CLI_REFUSED,
                         "node %d still has %d replica%s\n"
@@ -197,20 +174,82 @@ int command_cluster_remove(struct cli *c)
                         leaving->id, leaving->replicas, leaving->replicas == 1 ? "" : "s",
                         leaving->id);
     }
-    if (leaving->state != NODE_AWAY) {
-        return cli_fail(c, CLI_REFUSED,
-                        "node %d is still running: stop it, and try again when 'weir cluster "
-                        "status' shows it as away",
-                        leaving->id);
-    }
-    unregister_broker_request_init(&rq);
-    rq.broker_id = leaving->id;
+    CLI_TRY(check_down(c, leaving));
     CLI_TRY(cli_call(c, API_UNREGISTER_BROKER, &rq, &rs, "remove"));
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, arena_format(c->arena, "node %d", leaving->id), rs.error_code,
-                              rs.error_message);
-    }
+    CLI_TRY(cli_check_kafka(c, arena_format(c->arena, "node %d", leaving->id), rs.error_code,
+                            rs.error_message));
     (void)fprintf(stderr, "node %d unregistered; it registers again if it is restarted\n",
                   leaving->id);
+    if (cluster_is_voter(&n, leaving->id) && n.quorum.current_voters.len <= HEALTH_VOTERS_MIN) {
+        cli_note(c,
+                 "warning: node %d was one of %d voters. Until another node takes its vote, the "
+                 "metadata quorum does not survive a failure\n  " HEALTH_VOTER_ADVICE,
+                 leaving->id, n.quorum.current_voters.len);
+    }
     return CLI_OK;
+}
+
+/* Sets *out as node_of() does. If the node has only just died, waits until the controller has fenced it. */
+static int find_lost(struct cli *c, struct cluster_nodes *n, int32_t id,
+                     const struct cluster_node **out)
+{
+    int polls = 0;
+
+    do {
+        CLI_TRY(cluster_nodes_load(c, n));
+        *out = node_of(c, n, id);
+    } while (*out != NULL && (*out)->state == NODE_SILENT && ++polls < FENCING_POLLS_MAX &&
+             client_wait(c->client, FENCING_POLL_MS));
+    return CLI_OK;
+}
+
+/* The cordon makes the controller look for another voter. This comes before the replicas, whose copying can take hours. */
+static int pass_vote(struct cli *c, struct cluster_nodes *n, int32_t id)
+{
+    CLI_TRY(node_cordon(c, id, true));
+    for (int i = 0; i < VOTE_POLLS_MAX && client_wait(c->client, VOTE_POLL_MS); i++) {
+        if (cluster_quorum(c, &n->quorum) == QUORUM_DESCRIBED && !cluster_is_voter(n, id)) {
+            cli_note(c, "another node has taken the vote of node %d", id);
+            return CLI_OK;
+        }
+    }
+    return cli_fail(
+        c, CLI_REFUSED,
+        "node %d is cordoned, but no node has taken its vote yet\n  " HEALTH_VOTER_ADVICE
+        "\n  then repeat this command. To continue with fewer voters, use 'weir cluster drain' and "
+        "'weir cluster remove'",
+        id);
+}
+
+int command_cluster_replace(struct cli *c)
+{
+    struct intent i = {.request.action = BALANCER_DRAIN};
+    const bool is_dry_run = cli_has(c, CLI_OPT_DRY_RUN);
+    const struct cluster_node *lost = NULL;
+
+    CLI_TRY(node_id_argument(c, &i.request.node_id));
+    CLI_TRY(move_throttle_rate(c, &i.request.throttle));
+    CLI_TRY(find_lost(c, &i.nodes, i.request.node_id, &lost));
+    if (!i.nodes.has_quorum) {
+        return cli_fail(c, i.nodes.denied ? CLI_DENIED : CLI_NO_SERVER,
+                        "the voters are unknown; 'weir cluster health' says why");
+    }
+    if (lost == NULL) {
+        cli_note(c, "node %d is not in the cluster, so there is nothing to replace",
+                 i.request.node_id);
+        return CLI_OK;
+    }
+    CLI_TRY(check_down(c, lost));
+    CLI_TRY(is_dry_run
+                ? CLI_OK
+                : cli_confirm(c, "Rebuild the node's replicas elsewhere, and unregister it"));
+    if (cluster_is_voter(&i.nodes, lost->id) && is_dry_run) {
+        cli_note(c, "the vote of node %d would pass to an observer that has the controller role",
+                 lost->id);
+    } else if (cluster_is_voter(&i.nodes, lost->id)) {
+        CLI_TRY(pass_vote(c, &i.nodes, lost->id));
+    }
+    CLI_TRY(intent_plan(c, &i));
+    CLI_TRY(intent_run(c, &i));
+    return is_dry_run ? CLI_OK : command_cluster_remove(c);
 }

@@ -5,10 +5,10 @@
 #include "tools/cli/cli_internal.h"
 
 #include "tools/admin/cluster.h"
+#include "tools/admin/intent.h"
 #include "tools/admin/move_throttle.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
-#include "tools/admin/replica_plan.h"
 #include "tools/cli/partition_list.h"
 
 /* ---- partition move ---- */
@@ -47,34 +47,6 @@ static struct int32_array rotated(struct arena *arena, const struct int32_array 
     return out;
 }
 
-static struct int32_array without(struct arena *arena, const struct int32_array *all,
-                                  const struct int32_array *left_out)
-{
-    struct int32_array out = int32_array_new(arena, all->len);
-    int32_t len = 0;
-
-    for (int32_t i = 0; i < out.len; i++) {
-        if (!numbers_have(left_out, all->at[i])) {
-            out.at[len++] = all->at[i];
-        }
-    }
-    out.len = len;
-    return out;
-}
-
-static void warn_of_fewer_replicas(const struct cli *c, const struct move_plan *plan)
-{
-    for (int32_t i = 0; i < plan->count; i++) {
-        const struct move *m = &plan->at[i];
-        if (m->to.len < m->from.len) {
-            cli_note(c, "warning: this reduces the replication factor of %.*s from %d to %d%s",
-                     BYTES_ARG(m->topic), m->from.len, m->to.len,
-                     m->to.len == 1 ? "; losing that node's disk then loses the data" : "");
-            return;
-        }
-    }
-}
-
 /* Plans the move of the selected partitions onto `nodes`. If `nodes` is NULL, plans the cancellation of running reassignments. */
 static int plan_topic(struct cli *c, const struct int32_array *nodes, struct move_plan *plan)
 {
@@ -94,16 +66,16 @@ static int plan_topic(struct cli *c, const struct int32_array *nodes, struct mov
             moves_find(&now, topic.name, p->partition_index);
         struct int32_array old =
             moving == NULL ? p->replica_nodes
-                           : without(c->arena, &moving->replicas, &moving->adding_replicas);
+                           : numbers_without(c->arena, &moving->replicas, &moving->adding_replicas);
         if (!partition_list_has(&wanted, p->partition_index)) {
             continue;
         }
         if (nodes != NULL) {
             plan->at[plan->count++] = (struct move){topic.name, p->partition_index, old,
-                                                    rotated(c->arena, nodes, selected)};
+                                                    rotated(c->arena, nodes, selected), BYTES_NULL};
         } else if (moving != NULL) {
             plan->at[plan->count++] =
-                (struct move){topic.name, p->partition_index, moving->replicas, old};
+                (struct move){topic.name, p->partition_index, moving->replicas, old, BYTES_NULL};
         }
         selected++;
     }
@@ -113,16 +85,40 @@ static int plan_topic(struct cli *c, const struct int32_array *nodes, struct mov
                           BYTES_ARG(topic.name), topic.partitions.len - 1);
 }
 
-/* Also removes a throttle that an interrupted command has left behind. */
+/* True if one of the request's topics has a running move that a user has started, or else one that the balancer has. */
+static bool has_move(const struct describe_balancer_response *d,
+                     const struct alter_balancer_request *rq, bool is_manual)
+{
+    for (int32_t i = 0; i < d->moves.len; i++) {
+        if (d->moves.at[i].is_manual == is_manual &&
+            balancer_names_topic(rq, d->moves.at[i].topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Also ends a change of the replication factor, and removes a throttle that an interrupted command has left behind. */
 static int cancel(struct cli *c)
 {
     struct move_plan plan = {0},
                      topic = {.at = &(struct move){.topic = c->arguments[0]}, .count = 1};
+    const struct alter_balancer_request factor = {
+        .action = BALANCER_SET_FACTOR, .node_id = -1, .topics = {c->arguments, 1}};
+    const struct describe_balancer_response *balancer;
 
     if (cli_has(c, CLI_OPT_ONTO) || cli_has(c, CLI_OPT_THROTTLE)) {
         return cli_fail(c, CLI_USAGE, "--cancel cannot be combined with --onto or --throttle");
     }
     CLI_TRY(plan_topic(c, NULL, &plan));
+    CLI_TRY(cli_check(c, balancer_describe_if_any(c, &balancer), "balancer"));
+    if (balancer != NULL && balancer_has_intent(balancer, &factor) &&
+        !cli_has(c, CLI_OPT_PARTITIONS)) {
+        return balancer_cancel(c, factor);
+    }
+    if (balancer != NULL && has_move(balancer, &factor, false)) {
+        cli_note(c, "the balancer may start its moves again; 'weir balancer cancel' prevents that");
+    }
     if (plan.count == 0) {
         cli_note(c, "no reassignment of %.*s is in progress", BYTES_ARG(c->arguments[0]));
     }
@@ -142,67 +138,47 @@ int command_partition_move(struct cli *c)
     }
     CLI_TRY(take_nodes(c, &nodes));
     CLI_TRY(plan_topic(c, &nodes, &plan));
-    warn_of_fewer_replicas(c, &plan);
+    (void)moves_warn_of_fewer_replicas(c, &plan);
     return moves_run(c, &plan);
 }
 
 /* ---- the replication factor ---- */
 
-static int plan_factor(struct cli *c, struct plan_world *w, int32_t factor, struct move_plan *plan)
+/* Checks that the topics exist and could have that many replicas, and that no user is moving them. */
+static int check_topics(struct cli *c, const struct intent *intent)
 {
-    struct list_partition_reassignments_response_topics now = moves_now(c);
-    int32_t room = 0;
+    const struct alter_balancer_request *rq = &intent->request;
+    const struct list_partition_reassignments_response_topics now = moves_now(c);
+    const struct describe_balancer_response *balancer;
+    struct metadata_response_topic topic;
 
-    for (int32_t i = 0; i < w->topics->len; i++) {
-        room += w->topics->at[i].partitions.len;
+    for (int32_t i = 0; i < rq->topics.len; i++) {
+        CLI_TRY(cluster_topic(c, c->arena, rq->topics.at[i], &topic));
     }
-    plan->at = ARENA_ARRAY(c->arena, struct move, room);
-    for (int i = 0; plan->at != NULL && i < c->argument_count; i++) {
-        struct metadata_response_topic topic = {0};
-        bool repeated = false;
-        for (int k = 0; k < i; k++) {
-            repeated = repeated || bytes_equal(c->arguments[k], c->arguments[i]);
+    CLI_TRY(cli_check(c, balancer_describe_if_any(c, &balancer), "balancer"));
+    for (int32_t i = 0; i < now.len; i++) {
+        if (balancer_names_topic(rq, now.at[i].name) &&
+            (balancer == NULL || has_move(balancer, rq, true))) {
+            return cli_fail(
+                c, CLI_REFUSED,
+                "%.*s is being reassigned; wait, or run 'weir partition move %.*s --cancel'",
+                BYTES_ARG(now.at[i].name), BYTES_ARG(now.at[i].name));
         }
-        CLI_TRY(cluster_topic(c, c->arena, c->arguments[i], &topic));
-        for (int32_t k = 0; k < now.len; k++) {
-            if (bytes_equal(now.at[k].name, topic.name)) {
-                return cli_fail(
-                    c, CLI_REFUSED,
-                    "%.*s is being reassigned; wait, or run 'weir partition move %.*s --cancel'",
-                    BYTES_ARG(topic.name), BYTES_ARG(topic.name));
-            }
-        }
-        if (!repeated && topic.partitions.len > room - plan->count) {
-            return cli_fail(c, CLI_REFUSED, "%.*s has just changed; try again",
-                            BYTES_ARG(topic.name));
-        }
-        if (!repeated) {
-            plan_replication_factor(w, &topic, factor, plan);
-        }
+    }
+    if (rq->replication_factor > intent->nodes.count) {
+        return cli_fail(c, CLI_REFUSED,
+                        "too few brokers for replication factor %d: the cluster has %d",
+                        rq->replication_factor, intent->nodes.count);
     }
     return CLI_OK;
 }
 
-/* Removing replicas deletes data, so it needs confirmation; adding does not. */
-static int confirm_removal(struct cli *c, const struct move_plan *plan)
-{
-    bool removes = false;
-
-    for (int32_t i = 0; i < plan->count; i++) {
-        removes = removes || plan->at[i].to.len < plan->at[i].from.len;
-    }
-    warn_of_fewer_replicas(c, plan);
-    return removes && !cli_has(c, CLI_OPT_DRY_RUN) ? cli_confirm(c, "Delete the extra replicas")
-                                                   : CLI_OK;
-}
-
 int topic_alter_replicas(struct cli *c)
 {
-    struct cluster_nodes n = {0};
-    struct plan_world w = {0};
-    struct move_plan plan = {0};
+    struct intent i = {.request = {.action = BALANCER_SET_FACTOR,
+                                   .node_id = -1,
+                                   .topics = {c->arguments, c->argument_count}}};
     int64_t factor;
-    int32_t usable = 0;
 
     if (!cli_number(c, CLI_OPT_REPLICAS, 0, &factor)) {
         return CLI_USAGE;
@@ -212,23 +188,14 @@ int topic_alter_replicas(struct cli *c)
                         "-r %" PRId64 ": the replication factor must be between 1 and %d", factor,
                         INT16_MAX);
     }
-    CLI_TRY(cluster_nodes_load(c, &n));
-    CLI_TRY(moves_world(c, &n, &w));
-    for (int32_t i = 0; i < w.node_count; i++) {
-        w.nodes[i].replicas = n.at[i].replicas;
-        usable += w.nodes[i].takes;
+    i.request.replication_factor = (int16_t)factor;
+    CLI_TRY(cluster_nodes_load(c, &i.nodes));
+    CLI_TRY(check_topics(c, &i));
+    CLI_TRY(intent_plan(c, &i));
+    /* Removing replicas deletes data, so it needs confirmation. The moves that a long preview omits may remove some too. */
+    if ((moves_warn_of_fewer_replicas(c, &i.plan) || i.plan.count < i.preview.move_count) &&
+        !cli_has(c, CLI_OPT_DRY_RUN)) {
+        CLI_TRY(cli_confirm(c, "Delete the extra replicas"));
     }
-    CLI_TRY(plan_factor(c, &w, (int32_t)factor, &plan));
-    if (plan.stuck > 0) {
-        return cli_fail(c, CLI_REFUSED,
-                        "too few brokers for replication factor %" PRId64
-                        ": %d available; see 'weir cluster status'",
-                        factor, usable);
-    }
-    if (plan.count == 0 && c->format == CLI_TABLE) {
-        cli_note(c, "the replication factor is already %" PRId64, factor);
-        return CLI_OK;
-    }
-    CLI_TRY(confirm_removal(c, &plan));
-    return moves_run(c, &plan);
+    return intent_run(c, &i);
 }

@@ -74,8 +74,8 @@ int command_topic_alter(struct cli *c)
                               "change the replication factor and the settings in separate commands")
                    : topic_alter_replicas(c);
     }
-    if (cli_has(c, CLI_OPT_THROTTLE)) {
-        return cli_fail(c, CLI_USAGE, "--throttle applies only together with -r");
+    if (cli_has(c, CLI_OPT_THROTTLE) || cli_has(c, CLI_OPT_FORCE)) {
+        return cli_fail(c, CLI_USAGE, "--throttle and --force apply only together with -r");
     }
     int exit = CLI_OK, failed = 0;
 

@@ -1,0 +1,106 @@
+/* tests/sim/voter_replacement_scenario.c: a listed voter is lost, and node 3, which the list lacks, takes its place.
+ *
+ * CHECKED  `weir cluster replace` finishes although it is killed at random requests. Afterwards any node may stop, and a node with the
+ *          old list and an empty disk finds the substitute when that is the controller. Two voters are never called healthy.
+ */
+#include "tests/sim/copies_stage.h"
+
+#include "base/log.h"
+#include "broker/config/config.h"
+#include "broker/metadata/metadata.h"
+#include "tools/cli/cli.h"
+
+enum { LOST = 2, SUBSTITUTE = 3, KILLS = 3, REQUESTS = 60, ATTEMPTS_MAX = 20 };
+
+static struct command_result weir(struct copies_stage *s, const char *line, uint32_t dies_at)
+{
+    const struct command how = {.machine = s->shell, .arena = s->run->arena, .dies_at = dies_at};
+
+    return command_run(&how, "%s -b 10.0.0.1,10.0.0.2", line);
+}
+
+/* Repeats the command until it exits with this status and prints `message`. */
+static void expect(struct copies_stage *s, const char *line, int status, const char *message)
+{
+    for (int i = 0;; i++) {
+        const struct command_result r = weir(s, line, 0);
+
+        if (r.status == status && strstr(r.err, message) != NULL) {
+            return;
+        }
+        SCENARIO_CHECK(i < ATTEMPTS_MAX, "%s exits with status %d: %s", line, r.status, r.err);
+        copies_run(s, SECOND_US);
+    }
+}
+
+static void lose_voter(struct copies_stage *s)
+{
+    copies_write(s);
+    expect(s, "cluster replace 2 --yes", CLI_REFUSED, "shows it as down");
+    site_crash(&s->home, LOST);
+    (void)site_await_health(&s->home, "weir cluster replace 2");
+}
+
+static void restart_with_roles(struct site *t, const char *roles)
+{
+    site_stop(t, SUBSTITUTE);
+    SCENARIO_CHECK(config_set(t->at[SUBSTITUTE].config, BYTES("process.roles"), bytes_of(roles),
+                              CONFIG_FROM_SET) == OK,
+                   "%s", err_crumb());
+    site_start(t, SUBSTITUTE);
+    (void)site_await_health(t, NULL);
+}
+
+static bool is_controller(const struct site *t, int node)
+{
+    return metadata_decides(node_core(t->at[node].node, 0));
+}
+
+SCENARIO(one_command_replaces_a_lost_voter, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    lose_voter(&s);
+    expect(&s, "cluster replace 2 --dry-run", CLI_OK, "would pass");
+    for (int i = 0; i < KILLS; i++) {
+        (void)weir(&s, "cluster replace 2 --yes", 1 + (uint32_t)copies_below(&s, REQUESTS));
+    }
+    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    (void)site_await_health(&s.home, NULL);
+    for (int i = 0; i < ATTEMPTS_MAX && !is_controller(&s.home, SUBSTITUTE); i++) {
+        const int controller = is_controller(&s.home, 0) ? 0 : 1;
+
+        site_crash(&s.home, controller);
+        expect(&s, "raft status", CLI_OK, "");
+        site_start(&s.home, controller);
+        (void)site_await_health(&s.home, NULL);
+    }
+    site_wipe(&s.home, 0);
+    site_start(&s.home, 0);
+    (void)site_await_health(&s.home, NULL);
+    copies_check_records(&s.home, NULL);
+    copies_end(&s);
+    log_level_set(level);
+}
+
+SCENARIO(two_voters_are_reported_until_a_broker_gets_the_controller_role, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    restart_with_roles(&s.home, "broker");
+    lose_voter(&s);
+    expect(&s, "cluster replace 2 --yes", CLI_REFUSED, "no node has taken its vote");
+    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
+    (void)site_await_health(&s.home, "only two voters");
+    restart_with_roles(&s.home, "broker,controller");
+    copies_check_records(&s.home, NULL);
+    copies_end(&s);
+    log_level_set(level);
+}

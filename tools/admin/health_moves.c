@@ -1,0 +1,95 @@
+/* tools/admin/health_moves.c: checks of the balancer and of the running moves.
+ *
+ * WHY      A pause and maintenance are not problems, because procedures wait for "healthy" during both. They are easily forgotten,
+ *          so the output for people mentions them.
+ */
+#include "tools/admin/health.h"
+
+#include "tools/admin/move_progress.h"
+
+enum {
+    TARGET_FREE_PERCENT_MIN = 11
+}; /* just above the level at which a broker pauses incoming copies */
+
+static void check_balancer(struct findings *f, const struct describe_balancer_response *d)
+{
+    const struct cli *c = f->cli;
+
+    if (d->state == BALANCER_STALLED) {
+        finding_add(
+            f, &(struct finding){
+                   .check = "balancer",
+                   .wrong = true,
+                   .what = arena_format(c->arena, "the balancer is stalled: %.*s",
+                                        BYTES_ARG(d->obstacle)),
+                   .advice = BYTES("it continues by itself when it can. 'weir balancer status' "
+                                   "shows its work, and 'weir balancer cancel' ends it")});
+    }
+    if (c->format == CLI_TABLE && d->state == BALANCER_PAUSED) {
+        cli_note(c, "the balancer is paused until 'weir balancer resume'");
+    }
+    for (int32_t i = 0; c->format == CLI_TABLE && i < d->nodes.len; i++) {
+        if (d->nodes.at[i].in_maintenance) {
+            cli_note(c, "node %d is in maintenance until 'weir cluster maintenance %d --off'",
+                     d->nodes.at[i].node_id, d->nodes.at[i].node_id);
+        }
+    }
+}
+
+static void check_target(struct findings *f, const struct cluster_node *n,
+                         const struct list_partition_reassignments_response_topics *running)
+{
+    struct arena *arena = f->cli->arena;
+    struct health_problem found = {0};
+
+    if (n->disk <= 0 || move_percent(n->disk_free, n->disk) >= TARGET_FREE_PERCENT_MIN) {
+        return;
+    }
+    for (int32_t i = 0; i < running->len; i++) {
+        for (int32_t k = 0; k < running->at[i].partitions.len; k++) {
+            const struct list_partition_reassignments_response_partition *p =
+                &running->at[i].partitions.at[k];
+
+            if (numbers_have(&p->adding_replicas, n->id)) {
+                health_problem_add(arena, &found, running->at[i].name, p->partition_index);
+            }
+        }
+    }
+    health_problem_report(
+        f, &found,
+        (struct finding){.check = "balancer",
+                         .what = arena_format(
+                             arena, "replicas are moving to node %d, which has only %s of %s free",
+                             n->id, cli_size(arena, n->disk_free), cli_size(arena, n->disk)),
+                         .advice = BYTES("before you delete any records, free the space of these "
+                                         "copies with 'weir partition move TOPIC --cancel'")});
+}
+
+struct health_moves health_check_moves(struct findings *f, const struct cluster_nodes *n)
+{
+    struct health_moves out = {0};
+
+    if (!n->has_controller || n->denied) {
+        return out;
+    }
+    if (balancer_describe_if_any(f->cli, &out.balancer) != OK) {
+        finding_add(
+            f, &(struct finding){
+                   .check = "balancer",
+                   .wrong = true,
+                   .what = arena_format(f->cli->arena, "the state of the balancer is unknown: %s",
+                                        err_reason()),
+                   .advice = BYTES("try again; the controller may just have changed")});
+        return out;
+    }
+    if (out.balancer != NULL) {
+        check_balancer(f, out.balancer);
+    }
+    if (out.balancer == NULL || out.balancer->moves_running > 0) {
+        out.running = moves_now(f->cli);
+    }
+    for (int32_t i = 0; i < n->count; i++) {
+        check_target(f, &n->at[i], &out.running);
+    }
+    return out;
+}

@@ -1,0 +1,116 @@
+/* tools/commands/cmd_balancer.c: `weir balancer pause`, `resume`, `cancel` and `unpin`, and `weir cluster maintenance`.
+ *
+ * Each sends one AlterBalancer request, which may be repeated.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "tools/admin/balancer.h"
+
+enum { LEADERS_POLL_MS = 250, LEADERS_POLLS_MAX = 120, POLL_BYTES_MAX = 256 << 20 };
+
+static int print_result(struct cli *c, const char *result)
+{
+    static const struct cli_column columns[] = {{"RESULT", "result", CLI_TEXT}};
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+
+    cli_cell(t, bytes_of(result));
+    return cli_table_end(t);
+}
+
+/* The command's arguments, if it has any, are topics. */
+static int alter(struct cli *c, enum balancer_action action, const char *result)
+{
+    const struct alter_balancer_request rq = {
+        .action = (int8_t)action, .node_id = -1, .topics = {c->arguments, c->argument_count}};
+    struct alter_balancer_response rs;
+
+    CLI_TRY(balancer_connect(c));
+    CLI_TRY(balancer_alter(c, &rq, &rs));
+    return print_result(c, result);
+}
+
+int command_balancer_pause(struct cli *c)
+{
+    return alter(c, BALANCER_PAUSE, "paused");
+}
+
+int command_balancer_resume(struct cli *c)
+{
+    return alter(c, BALANCER_RESUME, "resumed");
+}
+
+int command_balancer_unpin(struct cli *c)
+{
+    return alter(c, BALANCER_UNPIN, "unpinned");
+}
+
+int command_balancer_cancel(struct cli *c)
+{
+    struct alter_balancer_request rq = {.node_id = -1};
+
+    CLI_TRY(c->argument_count > 0 ? node_id_argument(c, &rq.node_id) : CLI_OK);
+    CLI_TRY(balancer_connect(c));
+    return balancer_cancel(c, rq);
+}
+
+/* ---- maintenance ---- */
+
+/* The numbers of partitions that one node leads. */
+struct led {
+    int32_t replicated, unreplicated;
+};
+
+static int count_led(struct cli *c, int32_t node, struct led *out)
+{
+    struct metadata_response m;
+    struct arena scratch;
+
+    *out = (struct led){0};
+    arena_init(&scratch, POLL_BYTES_MAX);
+    const enum err e = client_metadata(c->client, &scratch, NULL, 0, &m);
+
+    for (int32_t i = 0; e == OK && i < m.topics.len; i++) {
+        for (int32_t k = 0; k < m.topics.at[i].partitions.len; k++) {
+            const struct metadata_response_partition *p = &m.topics.at[i].partitions.at[k];
+
+            out->replicated += p->leader_id == node && p->replica_nodes.len > 1;
+            out->unreplicated += p->leader_id == node && p->replica_nodes.len == 1;
+        }
+    }
+    arena_deinit(&scratch);
+    return cli_check(c, e, "metadata");
+}
+
+int command_cluster_maintenance(struct cli *c)
+{
+    struct alter_balancer_request rq = {.action = cli_has(c, CLI_OPT_OFF) ? BALANCER_END_MAINTENANCE
+                                                                          : BALANCER_MAINTENANCE};
+    struct alter_balancer_response rs;
+    struct led led;
+    int polls = 0;
+
+    CLI_TRY(node_id_argument(c, &rq.node_id));
+    CLI_TRY(balancer_connect(c));
+    CLI_TRY(balancer_alter(c, &rq, &rs));
+    if (rq.action == BALANCER_END_MAINTENANCE) {
+        return print_result(c, "in service");
+    }
+    do {
+        CLI_TRY(count_led(c, rq.node_id, &led));
+    } while (led.replicated > 0 && ++polls < LEADERS_POLLS_MAX &&
+             client_wait(c->client, LEADERS_POLL_MS));
+    if (led.unreplicated > 0) {
+        cli_note(c,
+                 "warning: node %d has the only replica of %d partition%s, which will be offline "
+                 "while it is down",
+                 rq.node_id, led.unreplicated, led.unreplicated == 1 ? "" : "s");
+    }
+    if (led.replicated > 0) {
+        return cli_fail(
+            c, CLI_PARTLY,
+            "node %d is in maintenance, but still leads %d replicated partition%s\n"
+            "  the other replicas may be out of sync or in maintenance; see 'weir cluster health'",
+            rq.node_id, led.replicated, led.replicated == 1 ? "" : "s");
+    }
+    return print_result(c, "in maintenance");
+}
