@@ -114,6 +114,37 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Reassignment"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /balancer:
+    get:
+      summary: The balancer's state, goals and running moves
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Balancer"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /balancer/pause:
+    post:
+      summary: Let the running moves finish, and start no others
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/BalancerResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /balancer/resume:
+    post:
+      summary: Continue after a pause
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/BalancerResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /balancer/cancel:
+    post:
+      summary: Drop the balancer's goals, and revert its running moves
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                node: {type: integer, description: "Only the drain or addition of this node"}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/RevertedMove"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /topics:
     get:
       summary: List topics
@@ -1226,6 +1257,66 @@ components:
         removing: {type: array, items: {type: integer}}
         copied_percent: {type: [integer, "null"]}
         left_ms: {type: [integer, "null"]}
+    Balancer:
+      required: [state, automatic, obstacle, moves_running, moves_waiting, bytes_left, bytes_per_second, left_ms, goals, nodes, moves]
+      properties:
+        state: {type: string, description: "starting, idle, moving, paused or stalled"}
+        automatic: {type: boolean}
+        obstacle: {type: [string, "null"]}
+        moves_running: {type: integer}
+        moves_waiting: {type: [integer, "null"]}
+        bytes_left: {type: [integer, "null"]}
+        bytes_per_second: {type: [integer, "null"]}
+        left_ms: {type: [integer, "null"]}
+        goals: {type: array, items: {$ref: "#/components/schemas/BalancerGoal"}}
+        nodes: {type: array, items: {$ref: "#/components/schemas/BalancerNode"}}
+        moves: {type: array, items: {$ref: "#/components/schemas/BalancerMove"}}
+    BalancerGoal:
+      required: [kind, node, topic, text, automatic, throttle, since_ms]
+      properties:
+        kind: {type: string, description: "drain, add, balance, factor or maintenance"}
+        node: {type: [integer, "null"]}
+        topic: {type: [string, "null"]}
+        text: {type: string}
+        automatic: {type: boolean}
+        throttle: {type: [integer, "null"]}
+        since_ms: {type: [integer, "null"]}
+    BalancerNode:
+      required: [node, down, cordoned, maintenance, replicas, bytes, disk, disk_free, repair_in_ms]
+      properties:
+        node: {type: integer}
+        down: {type: boolean}
+        cordoned: {type: boolean}
+        maintenance: {type: boolean}
+        replicas: {type: [integer, "null"]}
+        bytes: {type: [integer, "null"]}
+        disk: {type: [integer, "null"]}
+        disk_free: {type: [integer, "null"]}
+        repair_in_ms: {type: [integer, "null"]}
+    BalancerMove:
+      required: [topic, partition, from, to, bytes, bytes_copied, reason, obstacle, manual]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        from: {type: array, items: {type: integer}}
+        to: {type: array, items: {type: integer}}
+        bytes: {type: [integer, "null"]}
+        bytes_copied: {type: [integer, "null"]}
+        reason: {type: string}
+        obstacle: {type: [string, "null"]}
+        manual: {type: boolean}
+    BalancerResult:
+      required: [result]
+      properties:
+        result: {type: string}
+    RevertedMove:
+      required: [topic, partition, from, to, result]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        from: {type: array, items: {type: integer}}
+        to: {type: array, items: {type: integer}}
+        result: {type: string}
     Election:
       required: [topic, partition, from, to, result]
       properties:

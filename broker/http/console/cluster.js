@@ -3,6 +3,7 @@
 import { aclsTab, quotasTab, usersTab } from "./access.js";
 import { action } from "./actions.js";
 import { attempt, get, post } from "./api.js";
+import { balancerTab } from "./balancer.js";
 import { clientsTab } from "./clients.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
@@ -63,6 +64,7 @@ export function clusterScreen(tab, node, nodeTab) {
       nodes: nodesTab(),
       clients: clientsTab(undefined),
       partitions: partitionsTab(),
+      balancer: balancerTab(),
       reassignments: reassignmentsTab(),
       transactions: transactionsTab(),
       users: usersTab(),
