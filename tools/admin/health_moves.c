@@ -5,11 +5,7 @@
  */
 #include "tools/admin/health.h"
 
-#include "tools/admin/move_progress.h"
-
-enum {
-    TARGET_FREE_PERCENT_MIN = 11
-}; /* just above the level at which a broker pauses incoming copies */
+#include "broker/placement/planner.h"
 
 static void check_balancer(struct findings *f, const struct describe_balancer_response *d)
 {
@@ -42,7 +38,7 @@ static void check_target(struct findings *f, const struct cluster_node *n,
     struct arena *arena = f->cli->arena;
     struct health_problem found = {0};
 
-    if (n->disk <= 0 || move_percent(n->disk_free, n->disk) >= TARGET_FREE_PERCENT_MIN) {
+    if (n->disk <= 0 || !planner_pauses_copies(n->disk, n->disk_free, 0)) {
         return;
     }
     for (int32_t i = 0; i < running->len; i++) {

@@ -334,20 +334,6 @@ int moves_print(struct cli *c, const struct move_plan *plan, const char *result)
     return cli_table_end(t);
 }
 
-bool moves_warn_of_fewer_replicas(const struct cli *c, const struct move_plan *plan)
-{
-    for (int32_t i = 0; i < plan->count; i++) {
-        const struct move *m = &plan->at[i];
-        if (m->to.len < m->from.len) {
-            cli_note(c, "warning: this reduces the replication factor of %.*s from %d to %d%s",
-                     BYTES_ARG(m->topic), m->from.len, m->to.len,
-                     m->to.len == 1 ? "; losing that node's disk then loses the data" : "");
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Prints a row or an error for each move. Returns the number of failures. */
 static int add_results(struct cli *c, struct cli_table *t, const struct portion *p)
 {

@@ -19,8 +19,6 @@ struct move_plan {
 
 /* Prints a row with this result for each move. Only a table shows the reasons. */
 int moves_print(struct cli *c, const struct move_plan *plan, const char *result);
-/* Warns and returns true if a move lowers a replication factor. */
-bool moves_warn_of_fewer_replicas(const struct cli *c, const struct move_plan *plan);
 /* Runs a plan under --throttle and prints a row for each move; with --dry-run only prints. Ctrl-C stops the waiting,
  * but the reassignments that have started continue. */
 int moves_run(struct cli *c, const struct move_plan *plan);

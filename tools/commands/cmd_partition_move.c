@@ -47,6 +47,19 @@ static struct int32_array rotated(struct arena *arena, const struct int32_array 
     return out;
 }
 
+static void warn_of_fewer_replicas(const struct cli *c, const struct move_plan *plan)
+{
+    for (int32_t i = 0; i < plan->count; i++) {
+        const struct move *m = &plan->at[i];
+        if (m->to.len < m->from.len) {
+            cli_note(c, "warning: this reduces the replication factor of %.*s from %d to %d%s",
+                     BYTES_ARG(m->topic), m->from.len, m->to.len,
+                     m->to.len == 1 ? "; losing that node's disk then loses the data" : "");
+            return;
+        }
+    }
+}
+
 /* Plans the move of the selected partitions onto `nodes`. If `nodes` is NULL, plans the cancellation of running reassignments. */
 static int plan_topic(struct cli *c, const struct int32_array *nodes, struct move_plan *plan)
 {
@@ -138,7 +151,7 @@ int command_partition_move(struct cli *c)
     }
     CLI_TRY(take_nodes(c, &nodes));
     CLI_TRY(plan_topic(c, &nodes, &plan));
-    (void)moves_warn_of_fewer_replicas(c, &plan);
+    warn_of_fewer_replicas(c, &plan);
     return moves_run(c, &plan);
 }
 
@@ -173,6 +186,24 @@ static int check_topics(struct cli *c, const struct intent *intent)
     return CLI_OK;
 }
 
+/* Looks at the metadata, because the preview omits the partitions that cannot move yet. */
+static bool deletes_replicas(const struct intent *intent)
+{
+    for (int32_t i = 0; i < intent->request.topics.len; i++) {
+        const struct metadata_response_topic *t =
+            cluster_topic_find(&intent->nodes, intent->request.topics.at[i]);
+        bool deletes = t == NULL;
+
+        for (int32_t k = 0; !deletes && k < t->partitions.len; k++) {
+            deletes = t->partitions.at[k].replica_nodes.len > intent->request.replication_factor;
+        }
+        if (deletes) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int topic_alter_replicas(struct cli *c)
 {
     struct intent i = {.request = {.action = BALANCER_SET_FACTOR,
@@ -192,9 +223,8 @@ int topic_alter_replicas(struct cli *c)
     CLI_TRY(cluster_nodes_load(c, &i.nodes));
     CLI_TRY(check_topics(c, &i));
     CLI_TRY(intent_plan(c, &i));
-    /* Removing replicas deletes data, so it needs confirmation. The moves that a long preview omits may remove some too. */
-    if ((moves_warn_of_fewer_replicas(c, &i.plan) || i.plan.count < i.preview.move_count) &&
-        !cli_has(c, CLI_OPT_DRY_RUN)) {
+    warn_of_fewer_replicas(c, &i.plan);
+    if (deletes_replicas(&i) && !cli_has(c, CLI_OPT_DRY_RUN)) {
         CLI_TRY(cli_confirm(c, "Delete the extra replicas"));
     }
     return intent_run(c, &i);
