@@ -99,7 +99,7 @@ def a_drain_is_interrupted_and_repeated(cluster, has_balancer):
     if has_balancer:
         with start_slowly() as cancelled:
             until(is_moving, "the move")
-            assert "node 3 is leaving" in weir(at, "balancer", "status")[0]
+            until(lambda: "node 3 is leaving" in weir(at, "balancer", "status")[0], "the reason")
             assert rows(at, "balancer", "cancel", "3")[0]["result"] == "cancelled"
             assert cancelled.process.wait(WAIT_S) == REFUSED and "was cancelled" in cancelled.errors(), cancelled.errors()
         until(lambda: not is_moving(), "the reverted move")

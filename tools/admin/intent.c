@@ -9,6 +9,19 @@
 #include "tools/admin/move_progress.h"
 #include "tools/admin/move_throttle.h"
 
+enum { FULL_DISK_PERCENT = 80 };
+
+/* Returns how full the node's disk will be, or -1 if that is unknown. */
+static int64_t percent_after(const struct alter_balancer_response_node *n)
+{
+    if (n->disk_bytes <= 0 || n->disk_free_bytes < 0 || n->bytes_before < 0 || n->bytes_after < 0) {
+        return -1;
+    }
+    return move_percent(
+        MAX(n->disk_bytes - n->disk_free_bytes - n->bytes_before + n->bytes_after, 0),
+        n->disk_bytes);
+}
+
 static void print_nodes(const struct cli *c, FILE *to,
                         const struct alter_balancer_response *preview)
 {
@@ -18,17 +31,28 @@ static void print_nodes(const struct cli *c, FILE *to,
         (void)fprintf(to, "node %d: %d -> %d replicas, %s -> %s", n->node_id, n->replicas_before,
                       n->replicas_after, cli_size(c->arena, n->bytes_before),
                       cli_size(c->arena, n->bytes_after));
-        if (n->disk_bytes > 0 && n->disk_free_bytes >= 0 && n->bytes_before >= 0 &&
-            n->bytes_after >= 0) {
-            int64_t used = n->disk_bytes - n->disk_free_bytes;
-
-            (void)fprintf(
-                to, ", disk %" PRId64 " %% -> %" PRId64 " %% of %s",
-                move_percent(used, n->disk_bytes),
-                move_percent(MAX(used + n->bytes_after - n->bytes_before, 0), n->disk_bytes),
-                cli_size(c->arena, n->disk_bytes));
+        if (percent_after(n) >= 0) {
+            (void)fprintf(to, ", disk %" PRId64 " %% -> %" PRId64 " %% of %s",
+                          move_percent(n->disk_bytes - n->disk_free_bytes, n->disk_bytes),
+                          percent_after(n), cli_size(c->arena, n->disk_bytes));
         }
         (void)fputc('\n', to);
+    }
+}
+
+/* Explains why a balance may leave the nodes uneven. */
+static void warn_of_full_disks(const struct cli *c, const struct alter_balancer_response *preview)
+{
+    for (int32_t i = 0; i < preview->nodes.len; i++) {
+        const struct alter_balancer_response_node *n = &preview->nodes.at[i];
+        const int64_t percent = percent_after(n);
+
+        if (percent >= FULL_DISK_PERCENT) {
+            cli_note(c,
+                     "warning: this leaves the disk of node %d %" PRId64
+                     " %% full, with little room for more replicas",
+                     n->node_id, percent);
+        }
     }
 }
 
@@ -54,6 +78,7 @@ int intent_plan(struct cli *c, struct intent *i)
         print_nodes(c, cli_err(c), preview);
         return CLI_REFUSED;
     }
+    warn_of_full_disks(c, preview);
     return balancer_moves(c, preview, &i->plan);
 }
 
