@@ -221,6 +221,7 @@ def a_drain_is_advised_only_if_it_can_move_every_replica(cluster):
     cluster.members[2].end(signal.SIGTERM)
     assert "drain" not in finding(at, "replica", "triple[0]")["advice"]
     weir(at, "cluster", "drain", "3", "--yes", expect=REFUSED)
+    weir(at, "cluster", "balance", "--yes", expect=REFUSED)
     assert "pair" in follow(at, "partition list --unhealthy")[0]
     follow(at, "cluster status")
     follow(at, "doctor")

@@ -51,11 +51,6 @@ static int add_node(struct snapshot *s, int32_t id)
     const bool is_up = n != NULL && n->state == NODE_UP, is_named = id == s->request->node_id;
     struct planner_node *to = &s->nodes[s->input.node_count++];
 
-    if (!is_up && s->input.scope == PLANNER_BALANCE) {
-        return cli_fail(
-            s->cli, CLI_REFUSED,
-            "node %d does not respond: start it, or drain and remove it, before balancing", id);
-    }
     *to = (struct planner_node){.id = id,
                                 .rack = n == NULL ? BYTES_NULL : n->rack,
                                 .state = is_up ? PLANNER_NODE_UP : PLANNER_NODE_DOWN,

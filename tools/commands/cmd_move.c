@@ -112,6 +112,15 @@ static void show_elections(const struct cli *c, const struct metadata_response_t
 
 static int balance(struct cli *c, struct intent *i, const char *why)
 {
+    for (int32_t k = 0; k < i->nodes.count && !cli_has(c, CLI_OPT_FORCE); k++) {
+        if (i->nodes.at[k].state != NODE_UP) {
+            return cli_fail(
+                c, CLI_REFUSED,
+                "node %d does not respond: start it, or drain and remove it, before balancing\n"
+                "  --force begins with the other nodes",
+                i->nodes.at[k].id);
+        }
+    }
     CLI_TRY(confirm_and_run(c, i, why));
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         show_elections(c, &i->nodes.metadata.topics, &i->plan);
