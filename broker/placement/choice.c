@@ -1,4 +1,7 @@
-/* broker/placement/choice.c: ranks the nodes when a partition must gain or lose a replica. The criteria follow the order of the goals. */
+/* broker/placement/choice.c: ranks the nodes when a partition must gain or lose a replica.
+ *
+ * The criteria follow the order of the goals. A tie goes to the lowest node id.
+ */
 #include "broker/placement/layout.h"
 
 /* Returns how often `node` is the successor of one of `others`. Preferring a low number gives each node many different partners. */
@@ -26,7 +29,7 @@ int choose_target(const struct layout *l, const struct layout_partition *p, int 
             layout_in_rack(l, others, n),
             !node_in(l->up, n),
             !node_in(p->stored, n),
-            !layout_fits(l, p, n, l->in->disk_limit_percent),
+            !layout_fits(l, p, n, LEVEL_LIMIT),
             gauge_add_cost(&g->topic, n, 1),
             p->load[ROLE_REPLICA] > 0 ? (double)gauge_excess(&g->load, n) : 0,
             (double)gauge_excess(&g->total, n),
@@ -68,8 +71,7 @@ int choose_surplus(const struct layout *l, const struct layout_partition *p, uin
             node_in(l->up, n) && !is_lagging(p->in, node->id),
             node_in(l->members, n),
             -layout_in_rack(l, p->holders, n),
-            node->capacity == PLANNER_UNKNOWN ||
-                node->used <= node->capacity / 100 * l->in->disk_limit_percent,
+            node->capacity == PLANNER_UNKNOWN || node->used <= node->levels[LEVEL_LIMIT],
             n == p->nodes[0],
             gauge_add_cost(&g->topic, n, -1),
             (double)-gauge_excess(&g->load, n),

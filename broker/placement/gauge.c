@@ -1,10 +1,10 @@
-/* broker/placement/gauge.c: costs are doubles, because the square of a number of bytes does not fit in 64 bits. */
+/* broker/placement/gauge.c: the bands and costs of a gauge.
+ *
+ * Costs are doubles, because the square of a number of bytes does not fit in 64 bits.
+ */
 #include "broker/placement/gauge.h"
 
 #define ROUNDING_ERROR 1e-4 /* a share this close to a whole number counts as that number */
-
-/* Moving the whole difference between two nodes would only exchange their roles. */
-enum { GAP_MOVED_PERCENT_MAX = 80 };
 
 void gauge_set_share(struct gauge *g, int node, double share, int64_t tolerance)
 {
@@ -51,7 +51,9 @@ bool gauge_move_helps(const struct gauge *g, int from, int to, int64_t amount)
     int64_t tolerance =
         MIN(g->nodes[from].high - g->nodes[from].share, g->nodes[to].high - g->nodes[to].share);
 
-    return amount > 0 && gap > tolerance && amount <= gap / 100 * GAP_MOVED_PERCENT_MAX &&
+    /* Moving the whole gap would only exchange the two nodes' values. With this margin, the gap has to change by the whole tolerance
+     * before the opposite move helps. */
+    return amount > 0 && gap > tolerance && amount <= gap - tolerance / 2 &&
            gauge_move_cost(g, from, to, amount) < 0;
 }
 

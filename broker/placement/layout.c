@@ -1,4 +1,7 @@
-/* broker/placement/layout.c: builds the layout from a snapshot, and keeps its sums correct through each change. */
+/* broker/placement/layout.c: builds the layout from a snapshot, and keeps its sums correct through each change.
+ *
+ * A change takes constant time. Opening a topic takes time in proportion to its replicas.
+ */
 #include "broker/placement/layout.h"
 
 #include "base/sort.h"
@@ -44,6 +47,7 @@ static void count_replica(struct layout *l, struct layout_partition *p, int node
     ASSERT(node_in(p->holders, node) == (sign < 0));
     p->holders ^= node_bit(node);
     count_role(l, p, ROLE_REPLICA, node, sign);
+    l->nodes[node].replica_bytes += sign * p->bytes;
     l->nodes[node].used += sign * p->bytes;
     l->nodes[node].peak += node_in(p->stored, node) ? 0 : sign * p->bytes;
 }
@@ -141,6 +145,7 @@ static void count_partition(struct layout *l, struct layout_partition *p)
     }
     count_order(l, p, 1);
     p->stored |= target;
+    l->has_running_moves = l->has_running_moves || p->in->previous_count > 0;
 }
 
 static void add_disk(struct layout_node *n, const struct planner_node *in)
@@ -149,6 +154,34 @@ static void add_disk(struct layout_node *n, const struct planner_node *in)
 
     n->used += without_copies;
     n->peak += without_copies;
+}
+
+/* If every disk is above the limit, as on a developer's machine, no node is a better place than another. Replicas may then use 1 % of
+ * the space that other files leave, so that a cluster with little data can still change. */
+static void set_levels(struct layout *l)
+{
+    int32_t percent = l->in->disk_limit_percent;
+    bool all_full = true;
+
+    for (uint64_t rest = l->up; rest != 0;) {
+        const struct layout_node *n = &l->nodes[node_take(&rest)];
+
+        all_full = all_full && n->used > n->capacity / 100 * percent;
+    }
+    for (struct layout_node *n = l->nodes; n < l->nodes + l->node_count; n++) {
+        int64_t other = MAX(n->used - n->replica_bytes, 0), limit = n->capacity / 100 * percent;
+        int64_t allowance = other + (n->capacity - other) / 100, margin = MAX(limit - other, 0) / 8;
+        int64_t least = all_full && !planner_pauses_copies(n->capacity,
+                                                           MAX(n->capacity - allowance, 0), percent)
+                            ? allowance
+                            : 0;
+
+        n->levels[LEVEL_BALANCE] = MAX(limit - margin, least);
+        n->levels[LEVEL_SHED] = MAX(limit - margin / 2, least);
+        n->levels[LEVEL_LIMIT] = MAX(limit, least);
+        n->levels[LEVEL_REPAIR] =
+            MAX(n->levels[LEVEL_LIMIT], n->capacity / 100 * PLANNER_REPAIR_LIMIT_PERCENT);
+    }
 }
 
 static int compare_partitions(const void *left, const void *right)
@@ -234,6 +267,7 @@ struct layout *layout_new(const struct planner_input *in, struct arena *arena)
     for (int32_t i = 0; i < in->node_count; i++) {
         add_disk(&l->nodes[i], &in->nodes[i]);
     }
+    set_levels(l);
     qsort(l->topics, (size_t)in->topic_count, sizeof(*l->topics), compare_topics);
     return l;
 }
@@ -298,9 +332,7 @@ static int position_of(const struct layout_partition *p, int node)
 static void note_change(struct layout *l, struct layout_partition *p, struct cause why)
 {
     ASSERT(p >= l->open->partitions && p < l->open->partitions + l->open->count);
-    if (!p->changed || why.reason < p->cause.reason) {
-        p->cause = why;
-    }
+    p->cause = p->changed ? p->cause : why;
     p->changed = true;
     l->changes++;
 }
@@ -322,6 +354,9 @@ void layout_move(struct layout *l, struct layout_partition *p, int from, int to,
         memmove(&p->nodes[at], &p->nodes[at + 1], (size_t)(p->count - at));
     }
     ASSERT(p->count > 0);
+    /* The reason for a copy says more than that for a new order. */
+    p->cause =
+        why.reason < p->cause.reason || p->cause.reason >= PLANNER_REASON_LEADERS ? why : p->cause;
     count_order(l, p, 1);
     note_change(l, p, why);
 }
@@ -343,19 +378,15 @@ int layout_in_rack(const struct layout *l, uint64_t nodes, int node)
     return node_count_of(nodes & l->nodes[node].rack);
 }
 
-int64_t layout_room(const struct layout *l, int node, int percent)
-{
-    return l->nodes[node].capacity / 100 * percent - l->nodes[node].peak;
-}
-
-bool layout_fits(const struct layout *l, const struct layout_partition *p, int node, int percent)
+bool layout_fits(const struct layout *l, const struct layout_partition *p, int node,
+                 enum level level)
 {
     const struct layout_node *n = &l->nodes[node];
 
     if (n->capacity == PLANNER_UNKNOWN) {
         return p->stored == 0; /* a new partition */
     }
-    return (node_in(p->stored, node) ? n->used : n->peak) + p->bytes <= n->capacity / 100 * percent;
+    return (node_in(p->stored, node) ? n->used : n->peak) + p->bytes <= n->levels[level];
 }
 
 uint64_t layout_candidates(const struct layout_partition *p, uint64_t nodes)

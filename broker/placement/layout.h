@@ -13,8 +13,6 @@
 
 enum {
     NO_NODE = -1,
-    /* Balancing fills a disk only to this far below the limit, so that the node does not soon have to shed the replica again. */
-    BALANCE_MARGIN_PERCENT = 10,
     /* Bounds each loop that repeats a step until nothing changes. The next plan continues if it is reached. */
     PASSES_MAX = 24,
 };
@@ -22,12 +20,24 @@ enum {
 /* What a node does for a partition. Both roles are balanced in the same way. */
 enum role { ROLE_REPLICA, ROLE_LEADER, ROLE_COUNT };
 
+/* How far a disk may be filled. The gaps between the levels keep a node from shedding a replica that it has just received, and from
+ * receiving one that it has just shed. */
+enum level {
+    LEVEL_BALANCE, /* for goals 4 to 7: seven eighths of the space that other files leave below the limit */
+    LEVEL_SHED, /* a full node tries to get down to this: halfway from there to the limit */
+    LEVEL_LIMIT,
+    LEVEL_REPAIR, /* for goal 1 */
+    LEVEL_COUNT,
+};
+
 struct layout_node {
     int32_t id;
-    uint64_t rack;    /* the nodes of its rack, including itself */
-    int64_t capacity; /* bytes, or PLANNER_UNKNOWN */
-    int64_t used;     /* bytes on its disk after all moves */
-    int64_t peak;     /* the same if all copies arrive before any replica is deleted */
+    uint64_t rack;               /* the nodes of its rack, including itself */
+    int64_t capacity;            /* bytes, or PLANNER_UNKNOWN */
+    int64_t levels[LEVEL_COUNT]; /* bytes, if the capacity is known */
+    int64_t replica_bytes;       /* after all moves */
+    int64_t used;                /* bytes on its disk after all moves */
+    int64_t peak;                /* the same if all copies arrive before any replica is deleted */
     int32_t successors
         [NODE_SET_MAX]; /* the partitions that it leads, counted by their second replica */
 };
@@ -79,6 +89,7 @@ struct layout {
     struct layout_topic *open;
     struct role_gauges roles[ROLE_COUNT];
     struct shares shares[PARTITION_REPLICA_COUNT_MAX + 1];
+    bool has_running_moves;
     int64_t changes; /* counts all changes, so that a step can tell whether it made one */
     struct planner_refusal *refusals; /* room for REFUSALS_MAX */
     int32_t refusal_count;
@@ -114,9 +125,8 @@ void layout_reorder(struct layout *l, struct layout_partition *p, int node, int 
 
 /* Returns how many of `nodes` are in the rack of `node`. */
 int layout_in_rack(const struct layout *l, uint64_t nodes, int node);
-/* Returns the bytes that a node with a known disk can receive until it is `percent` full. */
-int64_t layout_room(const struct layout *l, int node, int percent);
-bool layout_fits(const struct layout *l, const struct layout_partition *p, int node, int percent);
+bool layout_fits(const struct layout *l, const struct layout_partition *p, int node,
+                 enum level level);
 /* Returns those of `nodes` that have no replica of the partition, and that a reassignment could add. */
 uint64_t layout_candidates(const struct layout_partition *p, uint64_t nodes);
 /* Returns the nodes that may replace `from` for goals 3 to 7, if they have room. None makes the spread over the racks worse. */

@@ -35,6 +35,18 @@ static void read_tallies(struct layout *l, const struct new_replicas *r)
     shares_set_totals(l, others);
 }
 
+/* Breaks ties between leaders. The leaders of a small topic are not its followers. If the same nodes always led a topic together, they
+ * would never be each other's successors. A small cluster keeps the order of the ids, which is easier to read. */
+static uint32_t shuffled(const struct layout *l, const struct layout_partition *p, int node)
+{
+    const uint8_t key = (uint8_t)node;
+    uint64_t round = (uint64_t)l->roles[ROLE_LEADER].total.nodes[node].value;
+
+    return p->in->wanted > 1 && l->node_count > 2 * p->in->wanted && l->open->count < l->node_count
+               ? (uint32_t)bytes_hash((struct bytes){&key, 1}, round)
+               : 0;
+}
+
 static int choose_leader(const struct layout *l, const struct layout_partition *p)
 {
     const struct role_gauges *g = &l->roles[ROLE_LEADER];
@@ -44,10 +56,11 @@ static int choose_leader(const struct layout *l, const struct layout_partition *
     for (uint64_t rest = l->members & l->up; rest != 0;) {
         int n = node_take(&rest);
         const struct rank r = {{
-            !layout_fits(l, p, n, l->in->disk_limit_percent),
+            !layout_fits(l, p, n, LEVEL_LIMIT),
             gauge_add_cost(&g->topic, n, 1),
             (double)gauge_excess(&g->total, n),
             (double)gauge_excess(&l->roles[ROLE_REPLICA].total, n),
+            shuffled(l, p, n),
         }};
 
         chosen = rank_improves(&best, &r) ? n : chosen;

@@ -1,4 +1,7 @@
-/* broker/placement/planner.c: runs the steps on a layout, and reports how the result differs from the snapshot. */
+/* broker/placement/planner.c: runs the steps on a layout, and reports how the result differs from the snapshot.
+ *
+ * The first moves of a plan are a fair sample of all. So a caller that plans again midway does not have to correct them.
+ */
 #include "broker/placement/planner.h"
 
 #include "base/sort.h"

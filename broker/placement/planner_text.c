@@ -1,4 +1,7 @@
-/* broker/placement/planner_text.c: the reasons for moves and refusals, in words for operators. */
+/* broker/placement/planner_text.c: the reasons for moves and refusals, in words for operators.
+ *
+ * A refusal states the problem, its cause and the remedy.
+ */
 #include "broker/placement/planner.h"
 
 struct bytes planner_reason_text(enum planner_reason reason, int32_t node, struct arena *arena)

@@ -4,8 +4,9 @@
  */
 #include "broker/placement/layout.h"
 
-/* A full node sheds replicas until it is this far below the limit, if the others stay as far below it. */
-enum { SHED_MARGIN_PERCENT = BALANCE_MARGIN_PERCENT / 2 };
+/* Only a node that is this far above the limit may fill others right up to it. Otherwise nodes at the limit would pass replicas back
+ * and forth as their sizes fluctuate. */
+enum { URGENT_PERCENT = 2 };
 
 /* ---- refusals ---- */
 
@@ -40,7 +41,7 @@ static struct planner_refusal *refuse(struct layout *l, const struct layout_part
     return r;
 }
 
-static int64_t most_room(const struct layout *l, uint64_t nodes, int percent)
+static int64_t most_room(const struct layout *l, uint64_t nodes, enum level level)
 {
     int64_t most = 0;
 
@@ -48,7 +49,7 @@ static int64_t most_room(const struct layout *l, uint64_t nodes, int percent)
         int n = node_take(&nodes);
 
         if (l->nodes[n].capacity != PLANNER_UNKNOWN) {
-            most = MAX(most, layout_room(l, n, percent));
+            most = MAX(most, l->nodes[n].levels[level] - l->nodes[n].peak);
         }
     }
     return most;
@@ -77,13 +78,12 @@ static uint64_t suitable_nodes(const struct layout *l, const struct layout_parti
 /* Adds a replica, which replaces the one on why.node if that is a node. */
 static void place(struct layout *l, struct layout_partition *p, struct cause why)
 {
-    int percent = MAX(l->in->disk_limit_percent, (int)PLANNER_REPAIR_LIMIT_PERCENT);
     uint64_t suitable = suitable_nodes(l, p, why.node), fitting = 0, unknown = 0;
 
     for (uint64_t rest = suitable; rest != 0;) {
         int n = node_take(&rest);
 
-        fitting |= node_in(p->stored, n) || layout_fits(l, p, n, percent) ? node_bit(n) : 0;
+        fitting |= node_in(p->stored, n) || layout_fits(l, p, n, LEVEL_REPAIR) ? node_bit(n) : 0;
         unknown |= l->nodes[n].capacity == PLANNER_UNKNOWN ? node_bit(n) : 0;
     }
     if (p->in->leader == PLANNER_NO_NODE) {
@@ -93,7 +93,7 @@ static void place(struct layout *l, struct layout_partition *p, struct cause why
     } else if (p->in->bytes == PLANNER_UNKNOWN) {
         (void)refuse(l, p, why, PLANNER_SIZE_UNKNOWN);
     } else if ((fitting | unknown) == 0) {
-        refuse(l, p, why, PLANNER_NO_SPACE)->room = most_room(l, suitable, percent);
+        refuse(l, p, why, PLANNER_NO_SPACE)->room = most_room(l, suitable, LEVEL_REPAIR);
     } else {
         layout_move(l, p, why.node, choose_target(l, p, why.node, fitting != 0 ? fitting : unknown),
                     why);
@@ -167,8 +167,7 @@ static bool spread_over_racks(struct layout *l, struct layout_topic *t, struct l
          rest != 0;) {
         int n = node_take(&rest);
 
-        if (layout_in_rack(l, p->holders, n) <= most - 2 &&
-            layout_fits(l, p, n, l->in->disk_limit_percent)) {
+        if (layout_in_rack(l, p->holders, n) <= most - 2 && layout_fits(l, p, n, LEVEL_LIMIT)) {
             targets |= node_bit(n);
         }
     }
@@ -198,9 +197,14 @@ void repair_racks(struct layout *l)
 
 /* ---- goal 3: disk space ---- */
 
-static int64_t bytes_above(const struct layout *l, int node, int percent)
+static int64_t bytes_above(const struct layout *l, int node, enum level level)
 {
-    return l->nodes[node].used - l->nodes[node].capacity / 100 * percent;
+    return l->nodes[node].used - l->nodes[node].levels[level];
+}
+
+static bool is_urgent(const struct layout *l, int node)
+{
+    return bytes_above(l, node, LEVEL_LIMIT) > l->nodes[node].capacity / 100 * URGENT_PERCENT;
 }
 
 static uint64_t full_nodes(const struct layout *l)
@@ -210,8 +214,7 @@ static uint64_t full_nodes(const struct layout *l)
     for (uint64_t rest = l->up & ~l->leaving; rest != 0;) {
         int n = node_take(&rest);
 
-        if (l->nodes[n].capacity != PLANNER_UNKNOWN &&
-            bytes_above(l, n, l->in->disk_limit_percent) > 0) {
+        if (l->nodes[n].capacity != PLANNER_UNKNOWN && bytes_above(l, n, LEVEL_LIMIT) > 0) {
             full |= node_bit(n);
         }
     }
@@ -226,7 +229,7 @@ static bool frees_space(const struct layout *l, const struct layout_partition *p
 /* One pass over the replicas of the full nodes. */
 struct shedding {
     uint64_t full;
-    int percent;       /* a source above this sheds, and a target stays within it */
+    enum level level;  /* a source above this sheds, and a target stays within it */
     bool keeps_spread; /* only make moves that leave their topic as well spread as it was */
 };
 
@@ -235,10 +238,13 @@ static void shed_replica(struct layout *l, struct layout_partition *p, int from,
 {
     uint64_t targets = 0;
 
+    if (bytes_above(l, from, s->level) <= 0 || (s->level == LEVEL_LIMIT && !is_urgent(l, from))) {
+        return;
+    }
     for (uint64_t rest = layout_targets(l, p, from) & ~s->full; rest != 0;) {
         int n = node_take(&rest);
 
-        if (layout_fits(l, p, n, s->percent) &&
+        if (layout_fits(l, p, n, s->level) &&
             (!s->keeps_spread || gauge_move_cost(&l->roles[ROLE_REPLICA].topic, from, n, 1) <= 0)) {
             targets |= node_bit(n);
         }
@@ -254,12 +260,8 @@ static void shed(struct layout *l, const struct shedding *s)
     for (struct layout_topic *t = l->topics; t < l->topics + l->in->topic_count; t++) {
         for (struct layout_partition *p = t->partitions; p < t->partitions + t->count; p++) {
             for (uint64_t rest = p->holders & s->full; rest != 0 && frees_space(l, p);) {
-                int from = node_take(&rest);
-
-                if (bytes_above(l, from, s->percent) > 0) {
-                    layout_open(l, t);
-                    shed_replica(l, p, from, s);
-                }
+                layout_open(l, t);
+                shed_replica(l, p, node_take(&rest), s);
             }
         }
     }
@@ -268,11 +270,10 @@ static void shed(struct layout *l, const struct shedding *s)
 void repair_disks(struct layout *l)
 {
     uint64_t full = full_nodes(l);
-    int limit = l->in->disk_limit_percent;
 
-    shed(l, &(struct shedding){full, limit - SHED_MARGIN_PERCENT, .keeps_spread = true});
-    shed(l, &(struct shedding){full, limit - SHED_MARGIN_PERCENT, .keeps_spread = false});
-    shed(l, &(struct shedding){full, limit, .keeps_spread = false});
+    shed(l, &(struct shedding){full, LEVEL_SHED, .keeps_spread = true});
+    shed(l, &(struct shedding){full, LEVEL_SHED, .keeps_spread = false});
+    shed(l, &(struct shedding){full, LEVEL_LIMIT, .keeps_spread = false});
 }
 
 void repair_report_disks(struct layout *l)
@@ -297,7 +298,7 @@ void repair_report_disks(struct layout *l)
         struct planner_refusal *r =
             refusal_of(l, (struct cause){PLANNER_REASON_DISK_FULL, n}, obstacle);
 
-        r->bytes = bytes_above(l, n, l->in->disk_limit_percent);
-        r->room = most_room(l, targets[n], l->in->disk_limit_percent);
+        r->bytes = bytes_above(l, n, LEVEL_LIMIT);
+        r->room = most_room(l, targets[n], is_urgent(l, n) ? LEVEL_LIMIT : LEVEL_SHED);
     }
 }

@@ -9,9 +9,11 @@
 enum { BISECTIONS = 48, COUNT_TOLERANCE_PERCENT = 4 };
 
 /* How far a node's load may be from its share. Traffic fluctuates more than bytes do. */
-static const struct {
+struct tolerance {
     int64_t percent, at_least;
-} load_tolerances[ROLE_COUNT] = {[ROLE_REPLICA] = {8, 1 << 20}, [ROLE_LEADER] = {20, 64 << 10}};
+};
+static const struct tolerance load_tolerances[ROLE_COUNT] = {
+    [ROLE_REPLICA] = {8, 1 << 20}, [ROLE_LEADER] = {20, 64 << 10}};
 
 struct claim {
     double weight, least, most;
@@ -131,7 +133,7 @@ struct amounts {
 };
 
 static void set_bands(struct layout *l, enum role role, struct gauge *g, const struct amounts *a,
-                      int64_t percent, int64_t at_least)
+                      struct tolerance t)
 {
     double sums[NODE_SET_MAX] = {0};
 
@@ -143,7 +145,7 @@ static void set_bands(struct layout *l, enum role role, struct gauge *g, const s
         }
     }
     for (int n = 0; n < l->node_count; n++) {
-        gauge_set_share(g, n, sums[n], MAX((int64_t)(sums[n] + 0.5) * percent / 100, at_least));
+        gauge_set_share(g, n, sums[n], MAX((int64_t)(sums[n] + 0.5) * t.percent / 100, t.at_least));
     }
 }
 
@@ -165,9 +167,9 @@ void shares_set_totals(struct layout *l,
         }
     }
     for (enum role role = 0; role < ROLE_COUNT; role++) {
-        set_bands(l, role, &l->roles[role].total, &counts, COUNT_TOLERANCE_PERCENT, 0);
-        set_bands(l, role, &l->roles[role].load, &loads[role], load_tolerances[role].percent,
-                  load_tolerances[role].at_least);
+        set_bands(l, role, &l->roles[role].total, &counts,
+                  (struct tolerance){COUNT_TOLERANCE_PERCENT, 0});
+        set_bands(l, role, &l->roles[role].load, &loads[role], load_tolerances[role]);
     }
 }
 
@@ -179,6 +181,6 @@ void shares_set_topic(struct layout *l)
         counts.by_replicas[l->open->partitions[i].in->wanted]++;
     }
     for (enum role role = 0; role < ROLE_COUNT; role++) {
-        set_bands(l, role, &l->roles[role].topic, &counts, 0, 0);
+        set_bands(l, role, &l->roles[role].topic, &counts, (struct tolerance){0});
     }
 }

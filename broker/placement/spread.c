@@ -2,8 +2,8 @@
  *
  * STABLE   Each change lowers the cost of one gauge, and does not raise that of a more important one. So no sequence of changes returns
  *          to an earlier layout, within one plan or over several.
- * DIRECT   The steps run twice. The first time, replicas are copied only to nodes that began with less than their share. That is
- *          usually enough after a node has joined, and copies the least. The second time, all moves are allowed.
+ * DIRECT   The steps run twice. The first time, replicas are copied only from nodes that began above their share to the others.
+ *          That is usually enough after a node has joined, and copies the least. The second time, all moves are allowed.
  */
 #include "broker/placement/layout.h"
 
@@ -47,6 +47,9 @@ static uint64_t targets_of(const struct spread *s, const struct layout_partition
     if (s->role == ROLE_LEADER) {
         return p->holders & s->layout->members & ~node_bit(from);
     }
+    if (s->direct && node_in(s->receivers & p->stored, from)) {
+        return 0;
+    }
     return layout_targets(s->layout, p, from) & (s->receivers | p->stored);
 }
 
@@ -61,9 +64,7 @@ static uint64_t useful_targets_of(const struct spread *s, const struct layout_pa
 
 static bool fits(const struct spread *s, const struct layout_partition *p, int to)
 {
-    return s->role == ROLE_LEADER ||
-           layout_fits(s->layout, p, to,
-                       s->layout->in->disk_limit_percent - BALANCE_MARGIN_PERCENT);
+    return s->role == ROLE_LEADER || layout_fits(s->layout, p, to, LEVEL_BALANCE);
 }
 
 /* Returns the number of copies that the move adds to the plan: -1, 0 or 1. */
@@ -303,9 +304,14 @@ void spread_role(struct layout *l, enum role role)
     struct spread s = {.layout = l, .role = role, .gauges = &l->roles[role], .direct = true};
 
     for (int n = 0; n < l->node_count; n++) {
-        s.receivers |= gauge_excess(&s.gauges->load, n) <= 0 ? node_bit(n) : 0;
+        const struct gauge *g = s.gauges->mean_load > 0 ? &s.gauges->load : &s.gauges->total;
+
+        s.receivers |= gauge_excess(g, n) < 0 ? node_bit(n) : 0;
     }
     run_steps(&s);
+    if (role == ROLE_REPLICA && l->has_running_moves) {
+        return; /* when those end, their partitions may offer direct moves */
+    }
     s.direct = false;
     s.receivers = UINT64_MAX;
     run_steps(&s);

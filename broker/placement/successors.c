@@ -72,8 +72,7 @@ static bool can_replace_follower(const struct layout *l, const struct layout_par
                                  int to)
 {
     return from != p->nodes[0] && node_in(layout_sources(l, p, ROLE_REPLICA), from) &&
-           node_in(layout_targets(l, p, from), to) &&
-           layout_fits(l, p, to, l->in->disk_limit_percent - BALANCE_MARGIN_PERCENT) &&
+           node_in(layout_targets(l, p, from), to) && layout_fits(l, p, to, LEVEL_BALANCE) &&
            (from != p->nodes[1] || slack_of(l, p->nodes[0], to, true) > 0);
 }
 
@@ -147,14 +146,16 @@ static void reorder_all(struct layout *l)
     }
 }
 
-/* Small partitions go first, because they are the cheapest to copy. */
+/* Small partitions go first, because they are the cheapest to copy. A cluster that is too small for two separate sets of replicas
+ * has enough overlap anyway. */
 static void replace_all(struct layout *l)
 {
     for (int32_t t = l->in->topic_count - 1; t >= 0; t--) {
         for (int32_t i = l->topics[t].count - 1; i >= 0; i--) {
             struct layout_partition *p = &l->topics[t].partitions[i];
 
-            if (p->count > 1 && layout_sources(l, p, ROLE_REPLICA) != 0 &&
+            if (p->count > 1 && node_count_of(l->members) >= 2 * p->count &&
+                layout_sources(l, p, ROLE_REPLICA) != 0 &&
                 slack_of(l, p->nodes[0], p->nodes[1], true) < 0) {
                 layout_open(l, &l->topics[t]);
                 replace_successor(l, p);
@@ -170,7 +171,8 @@ void spread_successors(struct layout *l)
     for (int pass = 0; pass < PASSES_MAX && before != l->changes; pass++) {
         before = l->changes;
         reorder_all(l);
-        if (before == l->changes) {
+        if (before == l->changes &&
+            !l->has_running_moves) { /* those may only need a new order when they end */
             replace_all(l);
         }
     }

@@ -150,7 +150,10 @@ static struct planner_plan plan(struct world *w)
         CHECK(i == 0 || out.moves[i - 1].reason <= out.moves[i].reason);
     }
     for (int32_t n = 0; n < w->in.node_count; n++) {
-        CHECK(incoming[n] == 0 || w->nodes[n].capacity == PLANNER_UNKNOWN ||
+        bool is_negligible = (used_on(w, n, true) + incoming[n] - w->other_bytes[n]) * 100 <=
+                             w->nodes[n].capacity - w->other_bytes[n];
+
+        CHECK(incoming[n] == 0 || is_negligible || w->nodes[n].capacity == PLANNER_UNKNOWN ||
               (used_on(w, n, true) + incoming[n]) * 100 <=
                   w->nodes[n].capacity * PLANNER_REPAIR_LIMIT_PERCENT);
     }
@@ -341,7 +344,7 @@ TEST(a_full_disk_sheds_replicas_unless_they_are_pinned)
     {
         p->pinned = false;
     }
-    CHECK(settle(w, INT32_MAX).after[3].disk_used <= 750 * MIB);
+    CHECK(settle(w, INT32_MAX).after[3].disk_used <= 770 * MIB);
 }
 
 TEST(a_higher_disk_limit_also_raises_the_level_at_which_copies_pause)
@@ -364,6 +367,19 @@ TEST(a_new_node_gets_its_share_of_every_topic)
     settle(w, INT32_MAX);
     check_topics_even(w);
     CHECK(w->copied < 19 * MIB);
+}
+
+TEST(a_little_data_is_balanced_on_a_disk_that_other_files_have_mostly_filled)
+{
+    for (int percent = 71; percent < 100; percent += 4) {
+        struct world *w = world_new(arena, 4, 1, 100000 * MIB);
+
+        add_topic(w, 12, 3, 3, 2 * MIB);
+        for (int32_t n = 0; n < 4; n++) {
+            w->other_bytes[n] = 1000 * MIB * percent;
+        }
+        CHECK_EQ(settle(w, INT32_MAX).after[3].replicas, percent < PLANNER_PAUSE_PERCENT ? 9 : 0);
+    }
 }
 
 TEST(growing_from_three_to_five_nodes_copies_little_more_than_it_must)
