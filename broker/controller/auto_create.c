@@ -86,7 +86,7 @@ static void plan_one(struct metadata *m, struct auto_creation *a, struct auto_to
     if (*made >= TOPIC_PARTITIONS_MAX) {
         return;
     }
-    topic_plan_make(&plan, draft, config, &in, &a->arena);
+    topic_plan_make(&plan, topic_context_of(m), &in, &a->arena);
     topic_plan_check_memory(&plan, m, &a->arena);
     t->error = plan.error;
     t->message = plan.message;

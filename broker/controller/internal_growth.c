@@ -93,7 +93,10 @@ static void plan_topic(struct internal_growth *g, const struct image_topic *topi
                        struct alter_partition_reassignments_request_partitions *rows, bool *waits)
 {
     const struct image *image = g->core->image;
-    struct placement *places = placement_new(image, topic, &g->arena);
+    const struct int32_array *grown = placement_choose(
+        &(struct placement){
+            {image, g->core->config, g->core->disk_reports, NULL}, topic, 0, factor},
+        &g->arena);
 
     *rows = alter_partition_reassignments_request_partitions_new(&g->arena, topic->partition_count);
     rows->len = 0;
@@ -104,12 +107,7 @@ static void plan_topic(struct internal_growth *g, const struct image_topic *topi
         if (is_changing(p) || p->replica_count >= factor) {
             continue;
         }
-        struct int32_array to = int32_array_new(&g->arena, factor);
-        if (to.len < factor) {
-            break;
-        }
-        memcpy(to.at, p->replicas, (size_t)p->replica_count * sizeof(*to.at));
-        to.len = placement_extend(places, to.at, p->replica_count, factor);
+        struct int32_array to = grown[i];
         /* At feature level 0 two replicas are less available than one. */
         bool is_worse = to.len == 2 && factor > 2 && !image_allows(image, FEATURE_LEVEL_1);
         if (to.len > p->replica_count && !is_worse) {

@@ -93,37 +93,36 @@ static void plan_given(struct topic_plan *plan, const struct image *image,
     }
 }
 
-static void plan_chosen(struct topic_plan *plan, const struct image *image,
+static void plan_chosen(struct topic_plan *plan, struct topic_context context,
                         const struct partition_plan *in, struct image_partition *out,
                         struct arena *arena)
 {
-    struct placement *p = placement_new(image, in->topic, arena);
+    struct placement_brokers brokers = placement_brokers(context.image);
+    int32_t added = plan->topic.partition_count;
 
-    if (p == NULL) {
-        return;
-    }
-    if (in->replication_factor > placement_count(p)) {
+    if (in->replication_factor > brokers.count) {
         (void)refuse_partitions(
             plan, KAFKA_INVALID_REPLICATION_FACTOR,
             arena_format(
                 arena, "Replication factor %d is larger than the %d broker(s) in the cluster%s.",
-                in->replication_factor, placement_count(p),
-                placement_count(p) < image_host_count(image) ? " that are not drained" : ""));
+                in->replication_factor, brokers.count,
+                brokers.count < image_host_count(context.image) ? " that are not drained" : ""));
         return;
     }
-    if (placement_live_count(p) == 0) {
+    if (brokers.live == 0) {
         (void)refuse_partitions(plan, KAFKA_INVALID_REPLICATION_FACTOR,
                                 BYTES("No broker that is eligible for new replicas is online."));
         return;
     }
-    for (int32_t i = 0; i < plan->topic.partition_count; i++) {
-        int32_t *brokers = ARENA_ARRAY(arena, int32_t, in->replication_factor);
-        if (brokers == NULL) {
-            return;
-        }
-        placement_next(p, in->replication_factor, brokers);
+    const struct int32_array *rows = placement_choose(
+        &(struct placement){context, in->topic, added, in->replication_factor}, arena);
+
+    for (int32_t i = 0; rows != NULL && i < added; i++) {
+        const struct int32_array *row = &rows[in->count - added + i];
+
+        ASSERT(row->len == in->replication_factor);
         out[i] = (struct image_partition){
-            .leader = brokers[0], .replicas = brokers, .replica_count = in->replication_factor};
+            .leader = row->at[0], .replicas = row->at, .replica_count = row->len};
     }
 }
 
@@ -136,7 +135,7 @@ static bool count_ok(struct topic_plan *plan, int32_t replicas, struct arena *ar
                                           PARTITION_REPLICA_COUNT_MAX));
 }
 
-void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
+void topic_plan_partitions(struct topic_plan *plan, struct topic_context context,
                            const struct partition_plan *in, struct arena *arena)
 {
     int32_t added = in->count - (in->topic == NULL ? 0 : in->topic->partition_count);
@@ -153,9 +152,9 @@ void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
         return;
     }
     if (in->assignments != NULL) {
-        plan_given(plan, image, in, partitions, arena);
+        plan_given(plan, context.image, in, partitions, arena);
     } else {
-        plan_chosen(plan, image, in, partitions, arena);
+        plan_chosen(plan, context, in, partitions, arena);
     }
     if (plan->error == KAFKA_NONE && arena->exhausted) {
         (void)refuse_partitions(

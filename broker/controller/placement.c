@@ -1,217 +1,142 @@
-/* broker/controller/placement.c: greedy placement, one replica at a time.
+/* broker/controller/placement.c: turns the image into the planner's snapshot.
  *
- * WHY      Round robin stays balanced only while nothing is deleted, added or reassigned. This file chooses brokers by their current
- *          load, which stays balanced in those cases too. It costs O(brokers * replicas) per partition.
- * OWNER    Core 0, inside a metadata decide() callback. Memory comes from the arena.
+ * The planner works in an arena of its own, because one request may create thousands of topics.
  */
 #include "broker/controller/placement.h"
 
+#include "broker/image/balancer_intents.h"
 #include "broker/image/broker_loads.h"
+#include "broker/image/config_view.h"
 #include "broker/image/cordon.h"
+#include "broker/replica/replica_id.h"
 
-struct candidate {
-    int32_t broker, rack;
-    bool live;
-    bool taken; /* already has a replica of the current partition */
-    int32_t here,
-        here_first; /* the broker's replicas of this topic, and how many of them are preferred leaders */
-    int32_t everywhere, everywhere_first;
+struct result {
+    struct arena *arena;
+    struct int32_array *rows;
 };
 
-struct placement {
-    struct candidate *at; /* sorted by broker id */
-    int32_t count, live_count;
-    int32_t *in_rack; /* per rack: replicas of the current partition */
-    int32_t rack_count;
-    int32_t
-        spare; /* replicas of the current partition that may still go to brokers that are down */
-};
-
-/* Returns the index of the rack. All brokers without broker.rack count as one rack. */
-static int32_t rack_of(struct placement *p, const struct image *image, struct bytes rack)
+static bool takes_replicas(const struct image *image, const struct image_broker *b)
 {
-    for (int32_t i = 0; i < p->count; i++) {
-        if (bytes_equal(image_broker_find(image, p->at[i].broker)->rack, rack)) {
-            return p->at[i].rack;
+    return !b->only_controls && !cordon_is_set(image, b->id);
+}
+
+struct placement_brokers placement_brokers(const struct image *image)
+{
+    struct placement_brokers found = {0};
+
+    for (int32_t i = 0; i < image_broker_count(image) && found.count < REPLICA_COUNT_MAX; i++) {
+        if (takes_replicas(image, image_broker_at(image, i))) {
+            found.count++;
+            found.live += image_broker_is_live(image_broker_at(image, i));
         }
     }
-    return p->rack_count++;
+    return found;
 }
 
-static struct candidate *candidate_of(struct placement *p, int32_t broker)
+static struct planner_node node_of(const struct placement *p, const struct image_broker *b)
 {
-    for (int32_t i = 0; i < p->count; i++) {
-        if (p->at[i].broker == broker) {
-            return &p->at[i];
+    struct planner_node n = {.id = b->id,
+                             .rack = b->rack,
+                             .state = !image_broker_is_live(b) ? PLANNER_NODE_DOWN
+                                      : image_in_maintenance(p->context.image, b->id)
+                                          ? PLANNER_NODE_MAINTENANCE
+                                          : PLANNER_NODE_UP,
+                             .capacity = PLANNER_UNKNOWN,
+                             .free = PLANNER_UNKNOWN};
+
+    for (int32_t i = 0; p->context.disks != NULL && i < p->context.disks->count; i++) {
+        if (p->context.disks->at[i].node == b->id) {
+            n.capacity = p->context.disks->at[i].total_bytes;
+            n.free = p->context.disks->at[i].free_bytes;
         }
     }
-    return NULL;
+    return n;
 }
 
-static void count_topic(struct placement *p, const struct image_topic *topic)
+static int32_t list_nodes(const struct placement *p, struct planner_node *nodes)
 {
-    for (int32_t i = 0; i < topic->partition_count; i++) {
-        for (int32_t j = 0; j < topic->partitions[i].replica_count; j++) {
-            struct candidate *c = candidate_of(p, topic->partitions[i].replicas[j]);
-            if (c != NULL) {
-                c->here++;
-                c->here_first += j == 0;
-            }
+    int32_t count = 0;
+    bool any_up = false;
+
+    for (int32_t i = 0; i < image_broker_count(p->context.image) && count < REPLICA_COUNT_MAX;
+         i++) {
+        if (takes_replicas(p->context.image, image_broker_at(p->context.image, i))) {
+            nodes[count] = node_of(p, image_broker_at(p->context.image, i));
+            any_up = any_up || nodes[count].state == PLANNER_NODE_UP;
+            count++;
         }
     }
-}
-
-struct placement *placement_new(const struct image *image, const struct image_topic *topic,
-                                struct arena *arena)
-{
-    struct placement *p = ARENA_NEW(arena, struct placement);
-    int32_t count = image_broker_count(image);
-    struct candidate *at = ARENA_ARRAY(arena, struct candidate, count);
-    int32_t *in_rack = ARENA_ARRAY(arena, int32_t, count);
-
-    if (p == NULL || at == NULL || in_rack == NULL) {
-        return NULL;
-    }
-    *p = (struct placement){.at = at, .in_rack = in_rack};
-    for (int32_t i = 0; i < count; i++) {
-        const struct image_broker *b = image_broker_at(image, i);
-        struct broker_load load = broker_load_of(image_broker_loads(image), b->id);
-        if (b->only_controls || cordon_is_set(image, b->id)) {
-            continue;
-        }
-        int32_t rack = rack_of(p, image, b->rack);
-        at[p->count++] = (struct candidate){.broker = b->id,
-                                            .rack = rack,
-                                            .live = image_broker_is_live(b),
-                                            .everywhere = load.replicas,
-                                            .everywhere_first = load.first};
-        p->live_count += image_broker_is_live(b);
-    }
-    if (topic != NULL) {
-        count_topic(p, topic);
-    }
-    return p;
-}
-
-int32_t placement_count(const struct placement *p)
-{
-    return p->count;
-}
-
-int32_t placement_live_count(const struct placement *p)
-{
-    return p->live_count;
-}
-
-/* Is `a` a better choice than `b` for the next replica? */
-static bool is_better(const struct placement *p, const struct candidate *a,
-                      const struct candidate *b)
-{
-    bool same_spread = p->in_rack[a->rack] == p->in_rack[b->rack];
-
-    if (a->live != b->live && (same_spread || p->spare <= 0)) {
-        return a->live;
-    }
-    if (!same_spread) {
-        return p->in_rack[a->rack] < p->in_rack[b->rack];
-    }
-    if (a->here != b->here) {
-        return a->here < b->here;
-    }
-    return a->everywhere < b->everywhere;
-}
-
-static struct candidate *take_best(struct placement *p)
-{
-    struct candidate *best = NULL;
-
-    for (int32_t i = 0; i < p->count; i++) {
-        struct candidate *c = &p->at[i];
-        if (!c->taken && (best == NULL || is_better(p, c, best))) {
-            best = c;
-        }
-    }
-    ASSERT(best != NULL);
-    best->taken = true;
-    best->here++;
-    best->everywhere++;
-    p->in_rack[best->rack]++;
-    p->spare -= !best->live;
-    return best;
-}
-
-static void begin_partition(struct placement *p, int32_t spare)
-{
-    memset(p->in_rack, 0, (size_t)p->rack_count * sizeof(*p->in_rack));
-    for (int32_t i = 0; i < p->count; i++) {
-        p->at[i].taken = false;
-    }
-    p->spare = spare;
-}
-
-static bool leadership_better(const struct candidate *a, const struct candidate *b)
-{
-    if (a->live != b->live) {
-        return a->live;
-    }
-    return a->here_first != b->here_first ? a->here_first < b->here_first
-                                          : a->everywhere_first < b->everywhere_first;
-}
-
-/* The first follower takes over when the leader fails, so rotate the followers to spread that role. */
-static void rotate(int32_t *followers, int32_t count, int32_t steps)
-{
-    for (int32_t left = count < 2 ? 0 : steps % count; left > 0; left--) {
-        int32_t first = followers[0];
-
-        memmove(&followers[0], &followers[1], (size_t)(count - 1) * sizeof(*followers));
-        followers[count - 1] = first;
-    }
-}
-
-void placement_next(struct placement *p, int32_t count, int32_t *brokers)
-{
-    struct candidate *leader = NULL;
-    int32_t leader_at = 0, live = 0;
-
-    ASSERT(count <= p->count && p->live_count > 0);
-    begin_partition(p, (count - 1) / 2);
-    for (int32_t i = 0; i < count; i++) {
-        struct candidate *c = take_best(p);
-        int32_t at =
-            c->live ? live++ : count - 1 - (i - live); /* brokers that are down come last */
-
-        brokers[at] = c->broker;
-        if (leader == NULL || leadership_better(c, leader)) {
-            leader = c;
-            leader_at = at;
-        }
-    }
-    if (leader != NULL) {
-        memmove(&brokers[1], &brokers[0], (size_t)leader_at * sizeof(*brokers));
-        brokers[0] = leader->broker;
-        rotate(&brokers[1], live - 1, leader->everywhere_first);
-        leader->here_first++;
-        leader->everywhere_first++;
-    }
-}
-
-int32_t placement_extend(struct placement *p, int32_t *brokers, int32_t count, int32_t wanted)
-{
-    int32_t unused = p->live_count;
-
-    begin_partition(p, 0);
-    for (int32_t i = 0; i < count; i++) {
-        struct candidate *c = candidate_of(p, brokers[i]);
-
-        if (c != NULL) {
-            c->taken = true;
-            p->in_rack[c->rack]++;
-            unused -= c->live;
-        }
-    }
-    for (; count < wanted && unused > 0; unused--) {
-        brokers[count++] = take_best(p)->broker;
+    for (int32_t i = 0; i < count && !any_up; i++) { /* a new partition needs a leader */
+        nodes[i].state =
+            nodes[i].state == PLANNER_NODE_MAINTENANCE ? PLANNER_NODE_UP : nodes[i].state;
     }
     return count;
+}
+
+static void list_partitions(const struct placement *p, struct planner_partition *out, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        out[i] = (struct planner_partition){.wanted = p->factor};
+        if (p->topic != NULL && i < p->topic->partition_count) {
+            out[i].replicas = p->topic->partitions[i].replicas;
+            out[i].replica_count = p->topic->partitions[i].replica_count;
+            out[i].wanted = MAX(out[i].replica_count, p->added == 0 ? p->factor : 0);
+            out[i].pinned = true;
+        }
+    }
+}
+
+static void placed(void *context, int32_t partition, const int32_t *replicas, int32_t count)
+{
+    struct result *r = context;
+
+    r->rows[partition] = int32_array_new(r->arena, count);
+    for (int32_t i = 0; i < r->rows[partition].len; i++) {
+        r->rows[partition].at[i] = replicas[i];
+    }
+}
+
+static bool run_planner(const struct placement *p, int32_t count, struct result *result,
+                        struct arena *scratch)
+{
+    struct planner_node *nodes =
+        ARENA_ARRAY(scratch, struct planner_node, image_broker_count(p->context.image));
+    struct planner_partition *partitions = ARENA_ARRAY(scratch, struct planner_partition, count);
+    const struct planner_topic topic = {.partitions = partitions, .partition_count = count};
+    const struct broker_loads *loads =
+        p->context.loads != NULL ? p->context.loads : image_broker_loads(p->context.image);
+    struct config_view view = config_view_of(p->context.config, p->context.image);
+
+    if (nodes == NULL || partitions == NULL) {
+        return false;
+    }
+    list_partitions(p, partitions, count);
+    const struct new_replicas request = {.input = {.nodes = nodes,
+                                                   .node_count = list_nodes(p, nodes),
+                                                   .topics = &topic,
+                                                   .topic_count = 1,
+                                                   .scope = PLANNER_BALANCE,
+                                                   .disk_limit_percent = (int32_t)config_view_i64(
+                                                       &view, CONFIG_WEIR_BALANCER_DISK_PERCENT)},
+                                         .tallies = loads == NULL ? NULL : loads->at,
+                                         .tally_count = loads == NULL ? 0 : loads->count,
+                                         .placed = placed,
+                                         .context = result};
+
+    return new_replicas_place(&request, scratch);
+}
+
+struct int32_array *placement_choose(const struct placement *p, struct arena *arena)
+{
+    int32_t count = (p->topic == NULL ? 0 : p->topic->partition_count) + p->added;
+    struct result result = {arena, ARENA_ARRAY(arena, struct int32_array, count)};
+    struct arena scratch;
+
+    arena_init(&scratch,
+               planner_bytes_max(1, count) + (size_t)count * sizeof(struct planner_partition));
+    if (result.rows != NULL && !run_planner(p, count, &result, &scratch)) {
+        arena->exhausted = true;
+    }
+    arena_deinit(&scratch);
+    return arena->exhausted ? NULL : result.rows;
 }

@@ -15,6 +15,8 @@
 #include "broker/core/node.h"
 #include "broker/image/cordon.h"
 #include "broker/image/validation_settings.h"
+#include "broker/metadata/metadata_internal.h"
+#include "broker/metadata/topic_records.h"
 
 enum {
     SEGMENT_BYTES_MIN = 1 << 20,    /* the least that segment.bytes may be */
@@ -186,7 +188,7 @@ static bool manual_rows(struct topic_plan *plan, const struct create_topics_requ
     return true;
 }
 
-static void plan_manual(struct topic_plan *plan, const struct image *image,
+static void plan_manual(struct topic_plan *plan, struct topic_context context,
                         const struct create_topics_request_topic *in, struct arena *arena)
 {
     struct int32_array *rows = ARENA_ARRAY(arena, struct int32_array, in->assignments.len);
@@ -205,16 +207,15 @@ static void plan_manual(struct topic_plan *plan, const struct image *image,
         return;
     }
     plan->replication_factor = (int16_t)rows[0].len;
-    topic_plan_partitions(plan, image,
+    topic_plan_partitions(plan, context,
                           &(struct partition_plan){.count = in->assignments.len,
                                                    .replication_factor = rows[0].len,
                                                    .assignments = rows},
                           arena);
 }
 
-static void plan_counts(struct topic_plan *plan, const struct image *image,
-                        const struct config *config, const struct create_topics_request_topic *in,
-                        struct arena *arena)
+static void plan_counts(struct topic_plan *plan, struct topic_context context,
+                        const struct create_topics_request_topic *in, struct arena *arena)
 {
     if (in->replication_factor < -1 || in->replication_factor == 0) {
         (void)refuse_plan(plan, KAFKA_INVALID_REPLICATION_FACTOR,
@@ -227,41 +228,49 @@ static void plan_counts(struct topic_plan *plan, const struct image *image,
             BYTES("The number of partitions must be positive, or -1 for the default."));
         return;
     }
-    int64_t count =
-        in->num_partitions == -1 ? config_i64(config, CONFIG_NUM_PARTITIONS) : in->num_partitions;
+    int64_t count = in->num_partitions == -1 ? config_i64(context.config, CONFIG_NUM_PARTITIONS)
+                                             : in->num_partitions;
     if (count > TOPIC_PARTITIONS_MAX) {
         (void)refuse_plan(plan, KAFKA_POLICY_VIOLATION,
                           arena_format(arena, "One request can create at most %d partitions.",
                                        TOPIC_PARTITIONS_MAX));
         return;
     }
-    plan->replication_factor = (int16_t)(in->replication_factor == -1
-                                             ? config_i64(config, CONFIG_DEFAULT_REPLICATION_FACTOR)
-                                             : in->replication_factor);
-    topic_plan_partitions(plan, image,
+    plan->replication_factor =
+        (int16_t)(in->replication_factor == -1
+                      ? config_i64(context.config, CONFIG_DEFAULT_REPLICATION_FACTOR)
+                      : in->replication_factor);
+    topic_plan_partitions(plan, context,
                           &(struct partition_plan){.count = (int32_t)count,
                                                    .replication_factor = plan->replication_factor},
                           arena);
 }
 
-void topic_plan_make(struct topic_plan *plan, const struct image *image,
-                     const struct config *config, const struct create_topics_request_topic *in,
-                     struct arena *arena)
+struct topic_context topic_context_of(struct metadata *m)
 {
-    struct config_view view = config_view_of(config, image);
+    topic_records_flush(m->writer.applier);
+    return (struct topic_context){
+        metadata_draft(m), metadata_core(m)->config, metadata_core(m)->disk_reports,
+        image_broker_loads(image_edit_image(metadata_writer_edit(&m->writer)))};
+}
+
+void topic_plan_make(struct topic_plan *plan, struct topic_context context,
+                     const struct create_topics_request_topic *in, struct arena *arena)
+{
+    struct config_view view = config_view_of(context.config, context.image);
 
     *plan = (struct topic_plan){.error = KAFKA_NONE, .topic.name = in->name};
-    if (!check_name(plan, image, in->name, arena)) {
+    if (!check_name(plan, context.image, in->name, arena)) {
         return;
     }
     plan_configs(plan, in, arena);
-    if (!check_together(plan, image, &view, arena)) {
+    if (!check_together(plan, context.image, &view, arena)) {
         return;
     }
     if (in->assignments.len > 0) {
-        plan_manual(plan, image, in, arena);
+        plan_manual(plan, context, in, arena);
     } else {
-        plan_counts(plan, image, config, in, arena);
+        plan_counts(plan, context, in, arena);
     }
 }
 

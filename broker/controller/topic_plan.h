@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "broker/controller/placement.h"
 #include "broker/image/config_view.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/topic_name.h"
@@ -19,10 +20,10 @@ struct topic_plan {
     int16_t replication_factor;
 };
 
-/* `image`: the draft. */
-void topic_plan_make(struct topic_plan *plan, const struct image *image,
-                     const struct config *config, const struct create_topics_request_topic *in,
-                     struct arena *arena);
+/* Returns the context of a metadata decision, whose image is the draft. It is valid until the decision writes a record. */
+struct topic_context topic_context_of(struct metadata *m);
+void topic_plan_make(struct topic_plan *plan, struct topic_context context,
+                     const struct create_topics_request_topic *in, struct arena *arena);
 
 /* Refuses a good plan when there is no memory for so many partitions more. Topics of the brokers' own pass. */
 void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m,
@@ -47,5 +48,5 @@ struct partition_plan {
     int32_t replication_factor;
     const struct int32_array *assignments;
 };
-void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
+void topic_plan_partitions(struct topic_plan *plan, struct topic_context context,
                            const struct partition_plan *in, struct arena *arena);

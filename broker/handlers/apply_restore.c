@@ -45,7 +45,7 @@ static struct topic_plan plan_topic(struct metadata *m, const struct apply_resto
         wanted.configs.at[i].name = in->configs.at[i].name;
         wanted.configs.at[i].value = in->configs.at[i].value;
     }
-    topic_plan_make(&plan, metadata_draft(m), metadata_core(m)->config, &wanted, arena);
+    topic_plan_make(&plan, topic_context_of(m), &wanted, arena);
     topic_plan_check_memory(&plan, m, arena);
     return plan;
 }

@@ -89,7 +89,7 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
     if (!count_ok(topic, in, out, g->rq->arena)) {
         return;
     }
-    topic_plan_partitions(&plan, metadata_draft(m),
+    topic_plan_partitions(&plan, topic_context_of(m),
                           &(struct partition_plan){.topic = topic,
                                                    .count = in->count,
                                                    .replication_factor = reassignment_target_count(

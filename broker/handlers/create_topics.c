@@ -73,7 +73,7 @@ static void create_one(struct metadata *m, struct creation *c, int32_t at)
     if (out->error_code != KAFKA_NONE) {
         return; /* refused before it came here */
     }
-    topic_plan_make(&plan, metadata_draft(m), metadata_core(m)->config, in, c->rq->arena);
+    topic_plan_make(&plan, topic_context_of(m), in, c->rq->arena);
     topic_plan_check_memory(&plan, m, c->rq->arena);
     if (plan.error == KAFKA_NONE && !c->rq->arena->exhausted) {
         const struct dead_letter_check check = {

@@ -107,7 +107,7 @@ static struct bytes problem_of(struct link_plan *p, const struct source_topic *t
     if (topic->partition_count == 0) {
         return BYTES("The source does not know its partitions yet.");
     }
-    topic_plan_make(&plan, rq->image, rq->core->config,
+    topic_plan_make(&plan, (struct topic_context){.image = rq->image, .config = rq->core->config},
                     &(struct create_topics_request_topic){.name = topic->name,
                                                           .num_partitions = topic->partition_count,
                                                           .replication_factor = replicas},

@@ -77,7 +77,10 @@ static void create_mirror(struct update *u, const struct update_mirrors_request_
         topic.configs.at[i].name = in->configs.at[i].name;
         topic.configs.at[i].value = in->configs.at[i].value;
     }
-    topic_plan_make(&plan, current(u), metadata_core(u->metadata)->config, &topic, arena);
+    struct topic_context context = topic_context_of(u->metadata);
+
+    context.image = current(u);
+    topic_plan_make(&plan, context, &topic, arena);
     if (!admit(u, &plan, in->name)) {
         return;
     }
@@ -103,7 +106,9 @@ static bool grow(struct update *u, const struct image_topic *topic, int32_t coun
         return false;
     }
     topic_plan_partitions(
-        &plan, current(u),
+        &plan,
+        (struct topic_context){current(u), metadata_core(u->metadata)->config,
+                               metadata_core(u->metadata)->disk_reports, NULL},
         &(struct partition_plan){.topic = topic,
                                  .count = MIN(count, topic->partition_count + TOPIC_PARTITIONS_MAX),
                                  .replication_factor =

@@ -1,4 +1,4 @@
-/* broker/image/broker_loads.c: a sorted array, which is enough because there are few brokers.
+/* broker/image/broker_loads.c: a sorted array, which is enough because there are few pairs of brokers, and new rows are rare.
  *
  * OWNER    Each image has its own copy. Core 0 modifies only the copy of the image that it is building.
  */
@@ -9,33 +9,40 @@
 
 enum { ROOM_FIRST = 4 };
 
-/* Returns the broker's index, or the index at which to insert it. */
-static int32_t place_of(const struct broker_loads *l, int32_t broker)
+/* Returns an empty row with the key under which replica `at` is counted. */
+static struct replica_tally key_of(const struct image_partition *p, int32_t at)
 {
-    return l == NULL ? 0 : LOWER_BOUND(i, l->count, l->at[i].broker < broker);
+    return (struct replica_tally){.node = p->replicas[at],
+                                  .successor = at == 0 && p->replica_count > 1 ? p->replicas[1]
+                                                                               : PLANNER_NO_NODE,
+                                  .factor = p->replica_count};
 }
 
-static bool is_at(const struct broker_loads *l, int32_t place, int32_t broker)
+static inline int compare(const struct replica_tally *a, const struct replica_tally *b)
 {
-    return l != NULL && place < l->count && l->at[place].broker == broker;
+    return a->node != b->node             ? COMPARE(a->node, b->node)
+           : a->successor != b->successor ? COMPARE(a->successor, b->successor)
+                                          : COMPARE(a->factor, b->factor);
 }
 
-struct broker_load broker_load_of(const struct broker_loads *l, int32_t broker)
+/* Returns the row's index, or the index at which to insert it. */
+static int32_t place_of(const struct broker_loads *l, const struct replica_tally *key)
 {
-    int32_t place = place_of(l, broker);
-
-    return is_at(l, place, broker) ? l->at[place] : (struct broker_load){.broker = broker};
+    return l == NULL ? 0 : LOWER_BOUND(i, l->count, compare(&l->at[i], key) < 0);
 }
 
+/* Copies the rows that are not empty. */
 static struct broker_loads *loads_new(const struct broker_loads *from, int32_t room)
 {
     struct broker_loads *l = mem_alloc(sizeof(*l) + (size_t)room * sizeof(l->at[0]));
 
     if (l != NULL) {
         l->room = room;
-        l->count = from == NULL ? 0 : from->count;
-        if (l->count > 0) {
-            memcpy(l->at, from->at, (size_t)l->count * sizeof(l->at[0]));
+        l->count = 0;
+        for (int32_t i = 0; from != NULL && i < from->count; i++) {
+            if (from->at[i].replicas != 0) {
+                l->at[l->count++] = from->at[i];
+            }
         }
     }
     return l;
@@ -55,64 +62,54 @@ bool broker_loads_copy(const struct broker_loads *from, struct broker_loads **l)
     return true;
 }
 
-/* Adds a row for the broker if it has none. Returns false if out of memory. */
-static bool row_make(struct broker_loads **l, int32_t broker)
+/* Returns the row with this key, which it adds if necessary. Returns NULL if out of memory. */
+static struct replica_tally *row_of(struct broker_loads **l, struct replica_tally key)
 {
-    int32_t place = place_of(*l, broker);
+    int32_t place = place_of(*l, &key);
 
-    if (is_at(*l, place, broker)) {
-        return true;
+    if (*l != NULL && place < (*l)->count && compare(&(*l)->at[place], &key) == 0) {
+        return &(*l)->at[place];
     }
     if (*l == NULL || (*l)->count == (*l)->room) {
-        struct broker_loads *larger = loads_new(*l, *l == NULL ? ROOM_FIRST : 2 * (*l)->room);
+        struct broker_loads *larger = loads_new(*l, ROOM_FIRST + (*l == NULL ? 0 : 2 * (*l)->room));
         if (larger == NULL) {
-            return false;
+            return NULL;
         }
         mem_free(*l);
         *l = larger;
+        place = place_of(larger, &key);
     }
-    struct broker_load *at = &(*l)->at[place];
+    struct replica_tally *at = &(*l)->at[place];
     memmove(at + 1, at, (size_t)((*l)->count - place) * sizeof(*at));
-    *at = (struct broker_load){.broker = broker};
+    *at = key;
     (*l)->count++;
-    return true;
+    return at;
 }
 
-/* Every broker with a replica of the topic must already have a row. */
-static void count(struct broker_loads *l, const struct image_topic *topic, int32_t by)
+static bool count(struct broker_loads **l, const struct image_topic *topic, int32_t by)
 {
-    int32_t place = 0;
-
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        const struct image_partition *p = &topic->partitions[i];
-        for (int32_t j = 0; j < p->replica_count; j++) {
-            if (!is_at(l, place, p->replicas[j])) {
-                place = place_of(l, p->replicas[j]);
+        for (int32_t j = 0; j < topic->partitions[i].replica_count; j++) {
+            struct replica_tally *row = row_of(l, key_of(&topic->partitions[i], j));
+            if (row == NULL) {
+                return false;
             }
-            l->at[place].replicas += by;
-            l->at[place].first += j == 0 ? by : 0;
+            row->replicas += by;
+            row->leaders += j == 0 ? by : 0;
         }
     }
+    return true;
 }
 
 bool broker_loads_add(struct broker_loads **l, const struct image_topic *topic)
 {
-    int32_t last = -1;
-
-    for (int32_t i = 0; i < topic->partition_count; i++) {
-        const struct image_partition *p = &topic->partitions[i];
-        for (int32_t j = 0; j < p->replica_count; j++) {
-            if (p->replicas[j] != last && !row_make(l, p->replicas[j])) {
-                return false;
-            }
-            last = p->replicas[j];
-        }
-    }
-    count(*l, topic, 1);
-    return true;
+    return count(l, topic, 1);
 }
 
 void broker_loads_subtract(struct broker_loads *l, const struct image_topic *topic)
 {
-    count(l, topic, -1);
+    struct broker_loads *same = l;
+    bool counted = count(&same, topic, -1);
+
+    ASSERT(counted && same == l); /* the topic was added, so it has its rows */
 }

@@ -39,7 +39,7 @@ static struct topic_plan plan(struct arena *arena, const struct create_topics_re
     struct config *config = config_or_die();
     struct topic_plan out;
 
-    topic_plan_make(&out, image, config, in, arena);
+    topic_plan_make(&out, (struct topic_context){.image = image, .config = config}, in, arena);
     image_unref(image);
     config_free(config);
     return out;
@@ -149,24 +149,27 @@ TEST(a_topic_can_be_made_while_one_of_its_brokers_is_away)
     int32_t both[] = {5, 1}, away[] = {5};
     const struct int32_array rows[] = {{both, 2}, {away, 1}};
     struct topic_plan p = {.error = KAFKA_NONE};
+    struct config *config = config_or_die();
+    const struct topic_context context = {.image = image, .config = config};
 
-    topic_plan_partitions(&p, image, &(struct partition_plan){.count = 2, .replication_factor = 2},
-                          arena);
+    topic_plan_partitions(&p, context,
+                          &(struct partition_plan){.count = 2, .replication_factor = 2}, arena);
     CHECK_EQ(p.error, KAFKA_NONE);
     CHECK_EQ(p.topic.partitions[0].leader, 1);
     CHECK_EQ(p.topic.partitions[1].leader, 1);
     topic_plan_partitions(
-        &p, image,
+        &p, context,
         &(struct partition_plan){.count = 1, .replication_factor = 2, .assignments = &rows[0]},
         arena);
     CHECK_EQ(p.error, KAFKA_NONE);
     CHECK_EQ(p.topic.partitions[0].leader, 1);
     CHECK_EQ(p.topic.partitions[0].replicas[0], 5);
     topic_plan_partitions(
-        &p, image,
+        &p, context,
         &(struct partition_plan){.count = 1, .replication_factor = 1, .assignments = &rows[1]},
         arena);
     CHECK_EQ(p.error, KAFKA_INVALID_REPLICA_ASSIGNMENT);
+    config_free(config);
     image_unref(image);
 }
 
@@ -303,7 +306,7 @@ TEST(the_topic_of_the_coordinators_is_compacted_and_fits_the_brokers_there_are)
     struct create_topics_request_topic in =
         topic_plan_internal(internal_topic_named(OFFSETS_TOPIC), image, config, arena);
 
-    topic_plan_make(&out, image, config, &in, arena);
+    topic_plan_make(&out, (struct topic_context){.image = image, .config = config}, &in, arena);
     CHECK_EQ(out.error, KAFKA_NONE);
     CHECK(bytes_equal(out.topic.name, BYTES("__consumer_offsets")));
     CHECK_EQ(out.topic.partition_count, 7);

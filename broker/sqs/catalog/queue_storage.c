@@ -89,7 +89,7 @@ bool queue_topic_create(struct metadata *m, struct request *rq, struct queue_dra
     if (replication_factor == -1) {
         wanted.replication_factor = default_replicas(m);
     }
-    topic_plan_make(&plan, metadata_draft(m), metadata_core(m)->config, &wanted, d->arena);
+    topic_plan_make(&plan, topic_context_of(m), &wanted, d->arena);
     topic_plan_check_memory(&plan, m, d->arena);
     if (d->arena->exhausted) {
         return queue_draft_refuse_memory(d);
