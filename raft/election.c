@@ -4,7 +4,8 @@
  *          anyone with a new term. A leader that does not hear a majority for E goes by itself (check-quorum). Both
  *          together keep a member that was cut off or removed from deposing a leader that works.
  * IN LINE  When the host knows that the leader is gone, all followers hear it in the same moment. They campaign one after the
- *          other then, by priority and place in the configuration: chance would take longer, and split more votes.
+ *          other then, by priority, the host's choice of a successor, and place in the configuration: chance would take longer, and
+ *          split more votes.
  * STATES   FOLLOWER -timeout-> PRE_CANDIDATE -majority would-> CANDIDATE (term + 1) -majority votes-> LEADER
  *          any -higher term-> FOLLOWER; PRE_CANDIDATE, CANDIDATE -leader heard, or lost-> FOLLOWER
  * VOTES    A candidate's own vote counts when it is durable, like all others (I6): else it could vote twice in a term.
@@ -55,6 +56,11 @@ void raft_election_reset(struct raft *r)
     r->election_at_ms = r->now_ms + election_ms + from + next_random(r) % (to - from);
 }
 
+static int precedence(const struct raft *r, const struct raft_peer *p)
+{
+    return 2 * p->priority[LATEST] + (p->replica_id == r->in->peer.successor);
+}
+
 /* How many of the remaining voters campaign before this replica. */
 static uint32_t place_in_line(struct raft *r, uint64_t gone)
 {
@@ -65,9 +71,9 @@ static uint32_t place_in_line(struct raft *r, uint64_t gone)
         const struct raft_peer *p = &r->peers[i];
 
         if ((p->roles[LATEST] & (RAFT_VOTER | RAFT_OUTGOING)) != 0 && p->replica_id != gone) {
-            place += p->priority[LATEST] == self->priority[LATEST]
+            place += precedence(r, p) == precedence(r, self)
                          ? p < self
-                         : p->priority[LATEST] > self->priority[LATEST];
+                         : precedence(r, p) > precedence(r, self);
         }
     }
     return MIN(place, (uint32_t)LINE_PLACES - 1);

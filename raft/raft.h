@@ -386,6 +386,7 @@ struct raft_in {
         struct {
             uint64_t replica_id;
             bool alive; /* true: a leader counts it as heard; false: its followers campaign soon */
+            uint64_t successor; /* campaigns first among those of its priority; may be 0 */
         } peer;
         struct raft_takeover takeover;
     };

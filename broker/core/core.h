@@ -158,7 +158,7 @@ struct core {
     struct sqs_router *sqs_router;         /* sqs/route/; likewise */
     struct sqs_forwarders *sqs_forwarders; /* sqs/sns/; likewise */
     struct core_spare spare;               /* core/spare_memory.c */
-    struct core_resources resources;       /* core 0 only: core/resources.c */
+    struct core_resources resources;       /* core/resources.c */
     struct memory_seen memory_seen;        /* core/memory_held.h */
     size_t memory_held;                    /* when its bounds were last set */
     struct memory_account memory[MEMORY_KIND_COUNT]; /* of node->memory */

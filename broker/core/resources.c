@@ -68,11 +68,11 @@ static bool read_process(struct env *env, struct resources *out)
 
 static void measure(struct env_job *job)
 {
-    struct core *zero = CONTAINER_OF(job, struct core, resources.job.job);
-    struct resources *next = &zero->resources.next;
+    struct core *c = CONTAINER_OF(job, struct core, resources.job.job);
+    struct resources *next = &c->resources.next;
 
-    next->has_process = read_process(zero->env, next);
-    next->has_disk = env_space(zero->env, zero->node->data_dir, &next->disk) == OK;
+    next->has_process = read_process(c->env, next);
+    next->has_disk = env_space(c->env, c->node->data_dir, &next->disk) == OK;
 }
 
 static void answer_waiters(struct core_resources *r)
@@ -86,14 +86,14 @@ static void answer_waiters(struct core_resources *r)
     }
 }
 
-static void measured(struct core *zero, struct core_job *job)
+static void measured(struct core *c, struct core_job *job)
 {
-    struct core_resources *r = &zero->resources;
+    struct core_resources *r = &c->resources;
 
     (void)job;
     r->is_measuring = false;
     r->last = r->next;
-    timer_wheel_cancel(&zero->timers, &r->timer);
+    timer_wheel_cancel(&c->timers, &r->timer);
     answer_waiters(r);
 }
 
@@ -102,22 +102,22 @@ static void waited_too_long(struct timer *t)
     answer_waiters(CONTAINER_OF(t, struct core_resources, timer));
 }
 
-void resources_measure(struct core *zero, struct resources_wait *w)
+void resources_measure(struct core *c, struct resources_wait *w)
 {
-    struct core_resources *r = &zero->resources;
-    struct env_lane *lane = zero->node->read_lane; /* NULL on a node that stores no data */
+    struct core_resources *r = &c->resources;
+    struct env_lane *lane = c->node->read_lane; /* NULL on a node that stores no data */
 
-    ASSERT_ON_CORE(zero);
-    w->core = zero;
+    ASSERT_ON_CORE(c);
+    w->core = c;
     list_add_last(&r->waiters, &w->link);
     if (!timer_pending(&r->timer)) {
         r->timer.fire = waited_too_long;
-        core_timer(zero, &r->timer, lane == NULL ? 0 : RESOURCES_WAIT_US);
+        core_timer(c, &r->timer, lane == NULL ? 0 : RESOURCES_WAIT_US);
     }
     if (!r->is_measuring && lane != NULL) {
         r->is_measuring = true;
-        r->job = (struct core_job){.job = {.run = measure, .home = zero->poller}, .done = measured};
-        env_job_submit(zero->env, lane, &r->job.job);
+        r->job = (struct core_job){.job = {.run = measure, .home = c->poller}, .done = measured};
+        env_job_submit(c->env, lane, &r->job.job);
     }
 }
 

@@ -3,7 +3,7 @@
  * The system calls may block, so a helper thread makes them. A disk that hangs must not silence the metrics: after
  * RESOURCES_WAIT_US the waiters get the previous measurement.
  *
- * OWNER  Core 0.
+ * OWNER  Each core has its own measurement and waiters.
  */
 #pragma once
 
@@ -20,6 +20,6 @@ struct resources_wait {
 
 /* Requests a measurement. Set w->done first. w->done is called once, in a later event loop iteration, unless the wait is cancelled or
  * the node stops. */
-void resources_measure(struct core *zero, struct resources_wait *w);
+void resources_measure(struct core *c, struct resources_wait *w);
 /* Safe to call on a wait that is not pending, or is zeroed. */
 void resources_cancel(struct resources_wait *w);

@@ -29,6 +29,7 @@ struct core_partitions {
     struct reassigning *reassigning;       /* see reassignment_apply.c */
     struct takeover_watch *takeover_watch; /* takeover_watch.h */
     struct throttle_state *throttle_state; /* throttle.c; only on core 0 */
+    struct copy_space *copy_space;         /* copy_space.h */
     struct remote_cache *remote_cache;     /* remote_cache.h */
     struct fetch_sessions *fetch_sessions; /* fetch_session.h */
     struct list machines;                  /* machine.h */

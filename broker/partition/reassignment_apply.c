@@ -19,11 +19,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/controller/controller_call.h"
+#include "broker/controller/reassignment.h"
 #include "broker/controller/reassignment_complete.h"
 #include "broker/core/node.h"
+#include "broker/partition/copy_space.h"
 #include "broker/partition/leadership.h"
 #include "broker/partition/partition_observer.h"
 #include "broker/partition/takeover_watch.h"
+#include "broker/replica/replica_assignment.h"
 
 enum {
     ROWS_MAX = 1000, /* partitions per request */
@@ -452,8 +455,24 @@ void reassignment_apply_role_changed(struct partition *p)
     }
 }
 
+static struct replica_assignment assignment_of(const struct partition *p,
+                                               const struct image_partition *now)
+{
+    struct replica_assignment a = {.preferred = image_replica_id(now, 0),
+                                   .successor =
+                                       now->replica_count > 1 ? image_replica_id(now, 1) : 0};
+
+    for (int32_t i = 0; i < now->replica_count; i++) {
+        a.is_copy =
+            a.is_copy || (image_replica_id(now, i) == p->replica.id && reassignment_adds(now, i));
+    }
+    return a;
+}
+
 void reassignment_apply_follow(struct partition *p, const struct image_partition *now)
 {
+    replica_assignment_follow(&p->replica, assignment_of(p, now));
+    copy_space_watch(p->core);
     takeover_watch_follow(p, now);
     leadership_follow(p, now);
     if (p->image_epoch != now->epoch) {

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
+#include "broker/image/balancer_intents.h"
 #include "broker/image/config_view.h"
 #include "broker/image/leaders.h"
 #include "broker/replica/replica_id.h"
@@ -32,7 +33,8 @@ struct bucket {
 
 struct follower {
     int32_t node;
-    struct bucket bucket;
+    struct bucket named,
+        filling;      /* this broker's shares of Kafka's follower rate and of the default rate */
     int leader_count; /* number of brokers that copy data to this follower and share its rate */
     uint64_t counted_us;
 };
@@ -87,7 +89,8 @@ static int64_t rate_of(const struct core *zero, int32_t broker, enum config_key 
 static int64_t fill_rate(const struct core *zero)
 {
     struct config_view view = config_view_of(zero->config, zero->image);
-    int64_t rate = config_view_i64(&view, CONFIG_WEIR_FILL_RATE);
+    int64_t of_command = image_intent_throttle(zero->image);
+    int64_t rate = of_command > 0 ? of_command : config_view_i64(&view, CONFIG_WEIR_FILL_RATE);
 
     return rate == 0 ? INT64_MAX : rate;
 }
@@ -164,14 +167,18 @@ static struct follower *find_follower(struct throttle_state *s, int32_t node)
     return &s->followers[s->follower_count++];
 }
 
-/* Refills and returns the bucket for this broker's share of the follower's rate. */
-static struct bucket *follower_bucket(struct throttle_state *s, int32_t node)
+static int64_t share_of(const struct follower *f, int64_t rate)
+{
+    return rate == INT64_MAX || rate <= 0 ? rate : MAX(rate / f->leader_count, 1);
+}
+
+static struct follower *refilled_follower(struct throttle_state *s, int32_t node)
 {
     struct follower *f = find_follower(s, node);
     uint64_t now_us = s->zero->now_us;
 
-    if (f->leader_count > 0 && f->bucket.refilled_us == now_us) {
-        return &f->bucket;
+    if (f->leader_count > 0 && f->named.refilled_us == now_us) {
+        return f;
     }
     if (f->leader_count == 0 || now_us - f->counted_us >= RECOUNT_US) {
         f->leader_count = count_leaders(s->zero, node);
@@ -179,9 +186,9 @@ static struct bucket *follower_bucket(struct throttle_state *s, int32_t node)
     }
     int64_t rate = rate_of(s->zero, node, CONFIG_FOLLOWER_REPLICATION_THROTTLED_RATE);
 
-    refill(&f->bucket, rate == INT64_MAX || rate <= 0 ? rate : MAX(rate / f->leader_count, 1),
-           now_us);
-    return &f->bucket;
+    refill(&f->named, share_of(f, rate), now_us);
+    refill(&f->filling, share_of(f, fill_rate(s->zero)), now_us);
+    return f;
 }
 
 /* Fills `out` with the buckets that a read is charged to, and returns their number. */
@@ -194,10 +201,11 @@ static int buckets_of(struct throttle_state *s, const struct replica_throttle *r
         out[count++] = &s->leading;
     }
     if (r->by_follower) {
-        out[count++] = follower_bucket(s, r->node);
+        out[count++] = &refilled_follower(s, r->node)->named;
     }
     if (!is_named_by_throttle(r)) {
         out[count++] = &s->filling;
+        out[count++] = &refilled_follower(s, r->node)->filling;
     }
     return count;
 }
@@ -312,7 +320,7 @@ static bool classify(const struct partition *p, struct replica_throttle *r)
     const struct image_topic *topic =
         image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
-    if (topic == NULL) {
+    if (topic == NULL || p->key.partition >= topic->partition_count) {
         return false;
     }
     r->by_leader = is_named(replicas_of(topic, TOPIC_CONFIG_LEADER_REPLICATION_THROTTLED_REPLICAS),
@@ -320,7 +328,8 @@ static bool classify(const struct partition *p, struct replica_throttle *r)
     r->by_follower =
         is_named(replicas_of(topic, TOPIC_CONFIG_FOLLOWER_REPLICATION_THROTTLED_REPLICAS),
                  p->key.partition, r->node);
-    return is_named_by_throttle(r) || r->is_old;
+    return is_named_by_throttle(r) ||
+           (r->is_old && joins(&topic->partitions[p->key.partition], r->node));
 }
 
 bool throttle_submit(const struct partition *p, struct replica_throttle *r)

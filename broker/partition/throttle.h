@@ -4,11 +4,12 @@
  * leader.replication.throttled.replicas or follower.replication.throttled.replicas share their broker's
  * leader.replication.throttled.rate or follower.replication.throttled.rate, in bytes per second.
  *
- * Other new replicas share the leader's weir.fill.rate, but only for records that existed before they were added. Newer records are not
- * throttled, so that a new replica catches up however fast producers write.
+ * Other new replicas share the default rate, which limits what each broker sends and what each receives. It is weir.fill.rate, or the
+ * --throttle of a running cluster command. It applies only to records that existed before the replica was added, so that a new replica
+ * catches up however fast producers write. It does not apply to a follower that returns as a learner after a takeover.
  *
  * Voters are never throttled, because producers wait for them. The leader's node enforces all rates, for all its cores together.
- * Leaders that copy to the same broker at the same time each take an equal share of that broker's follower rate.
+ * Leaders that copy to the same broker at the same time each take an equal share of that broker's rate.
  */
 #pragma once
 

@@ -290,6 +290,16 @@ void raft_group_read_start(struct raft_group *g, struct raft_group_read *r)
     }
 }
 
+/* The Raft core asks again with its next heartbeat. */
+static void decline_read(struct raft_group *g, struct raft_group_read *r)
+{
+    struct raft_in in = {.kind = RAFT_IN_FETCHED,
+                         .fetched = {.to = r->to, .after = r->after, .result = RAFT_READ_NONE}};
+
+    mem_free(r);
+    raft_group_step(g, &in);
+}
+
 /* Starts the reads and snapshots that the Raft core requested for followers during the step. */
 static void start_pending_reads(struct raft_group *g)
 {
@@ -303,7 +313,9 @@ static void start_pending_reads(struct raft_group *g)
             mem_free(r);
             continue;
         }
-        if (!raft_group_throttle_read(g, r)) {
+        if (raft_group_copy_is_paused(g, r->to)) {
+            decline_read(g, r);
+        } else if (!raft_group_throttle_read(g, r)) {
             raft_group_window_read(g, r);
         }
     }
@@ -510,6 +522,7 @@ void raft_group_free(struct raft_group *g)
         return;
     }
     g->freed = true;
+    g->core->raft.copy_count -= g->assignment.is_copy;
     map_remove(&g->core->raft.groups, &g->link);
     raft_group_repair_stop(g);
     raft_group_corruption_close(g);

@@ -21,10 +21,24 @@ enum {
     TRANSFER_MS =
         500, /* timeout for committing pending appends, and again for the transfer itself */
     TRANSFER_TRY_MS = 100, /* timeout for each target when any follower may become the leader */
+    /* The successor is passed over if it has lagged, or been silent, this much longer than another follower. */
+    LAG_MS = TRANSFER_TRY_MS / 2,
+    SILENCE_MS = 250,
     DISK_LOOK_US = 500 * 1000,
 };
 
 /* ---- members ---- */
+
+void replica_assignment_follow(struct replica *r, struct replica_assignment assignment)
+{
+    struct raft_group *g = r->group;
+
+    if (g != NULL) {
+        g->core->raft.copy_count -= g->assignment.is_copy;
+        g->core->raft.copy_count += assignment.is_copy;
+        g->assignment = assignment;
+    }
+}
 
 void raft_group_change_forget(struct raft_group *g)
 {
@@ -224,6 +238,18 @@ void raft_group_members(const struct raft_group *g, struct raft_configuration *o
 
 /* ---- leadership transfer ---- */
 
+/* Returns 2 for the preferred leader and 1 for the successor, unless it has a full disk or lags clearly behind `other`. Otherwise 0. */
+static int precedence(const struct raft_group *g, const struct raft_peer_view *p,
+                      const struct raft_peer_view *other)
+{
+    if (raft_group_peer_is_full(g, p->replica_id) ||
+        p->heard_at_ms + SILENCE_MS < other->heard_at_ms ||
+        (p->match < other->match && p->caught_up_at_ms + LAG_MS < other->heard_at_ms)) {
+        return 0;
+    }
+    return p->replica_id == g->assignment.preferred ? 2 : p->replica_id == g->assignment.successor;
+}
+
 static bool is_better(const struct raft_group *g, const struct raft_peer_view *a,
                       const struct raft_peer_view *b)
 {
@@ -236,6 +262,9 @@ static bool is_better(const struct raft_group *g, const struct raft_peer_view *a
     if (a->unconfirmed !=
         b->unconfirmed) { /* an unconfirmed follower may have stopped to be rebuilt */
         return b->unconfirmed;
+    }
+    if (precedence(g, a, b) != precedence(g, b, a)) {
+        return precedence(g, a, b) > precedence(g, b, a);
     }
     return a->match != b->match ? a->match > b->match : a->heard_at_ms > b->heard_at_ms;
 }

@@ -10,8 +10,12 @@
  *          for a moment, and the followers elect one of themselves. The uncommitted records are lost, as in any failover.
  * PAIRS    With two voters, a full follower is treated as absent, so the leader continues alone (replica_takeover.c). The follower
  *          becomes a voter again when it has space.
+ * COPIES   A replica that a reassignment adds asks for a pause well before its disk is full. The leader decides, because only the
+ *          leader knows whether the replica has become a voter, which producers may wait for. The pause ends when the replica has
+ *          responded for a while without repeating its request.
  * LIMITS   A follower that lags by more than the freed reserve cannot catch up, and is part of no majority until space is freed.
  * FORMAT   u8 type. An advice continues with: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
+ *          A request for a pause needs level 5. Nodes ignore types that they do not know.
  */
 #include "broker/replica/raft_group_full_disk.h"
 
@@ -21,7 +25,7 @@
 #include "protocol/wire.h"
 #include "storage/reserve.h"
 
-enum { TYPE_REPORT = 1, TYPE_ADVICE = 2 };
+enum { TYPE_REPORT = 1, TYPE_ADVICE = 2, TYPE_PAUSE = 3 };
 enum {
     ADVICE_BYTES = 22,
     REPORT_EVERY_US = 200 * 1000,
@@ -40,6 +44,8 @@ struct raft_group_full_disks {
         int32_t node;
         uint64_t until_us;
     } peers[PARTITION_REPLICA_COUNT_MAX];
+    /* Requests for a pause. Their times are on the clock of the Raft core. */
+    struct full_peer pauses[PARTITION_REPLICA_COUNT_MAX];
 
     /* Used by a leader that does not serve yet to detect a lack of progress: the sum of the
      * followers' match indexes, and when that sum last changed. */
@@ -77,10 +83,12 @@ static void send_to(const struct raft_group *g, int32_t node, struct bytes head)
 
 void raft_group_report_full_disk(struct raft_group *g, int32_t node)
 {
-    static const uint8_t report[] = {TYPE_REPORT};
+    static const uint8_t report[] = {TYPE_REPORT}, request[] = {TYPE_PAUSE};
+    bool is_full = plog_state(g->log) == ERR_NOSPACE && g->core->feature_level >= FEATURE_LEVEL_1;
+    bool pauses = g->assignment.is_copy && g->core->raft.pauses_copies &&
+                  g->core->feature_level >= FEATURE_LEVEL_5;
 
-    if (plog_state(g->log) != ERR_NOSPACE || g->leader == g->config.replica_id ||
-        g->core->feature_level < FEATURE_LEVEL_1) {
+    if ((!is_full && !pauses) || g->leader == g->config.replica_id) {
         return;
     }
     struct raft_group_full_disks *f = state_of(g);
@@ -88,7 +96,12 @@ void raft_group_report_full_disk(struct raft_group *g, int32_t node)
         (f->reported_to != node || g->core->now_us >= f->reported_us + REPORT_EVERY_US)) {
         f->reported_to = node;
         f->reported_us = g->core->now_us;
-        send_to(g, node, (struct bytes){report, sizeof(report)});
+        if (is_full) {
+            send_to(g, node, (struct bytes){report, sizeof(report)});
+        }
+        if (pauses) {
+            send_to(g, node, (struct bytes){request, sizeof(request)});
+        }
     }
 }
 
@@ -176,6 +189,27 @@ bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id)
     return false;
 }
 
+bool raft_group_copy_is_paused(const struct raft_group *g, uint64_t replica_id)
+{
+    struct raft_peer_view p;
+    uint64_t until_us = 0;
+
+    if (g->full_disks == NULL || g->raft == NULL || plog_start(g->log) == plog_end(g->log)) {
+        return false; /* a partition without records needs no space */
+    }
+    for (int i = 0; i < PARTITION_REPLICA_COUNT_MAX; i++) {
+        if (g->full_disks->pauses[i].node == replica_node(replica_id)) {
+            until_us = MAX(until_us, g->full_disks->pauses[i].until_us);
+        }
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if (p.replica_id == replica_id) {
+            return p.roles == RAFT_LEARNER && p.heard_at_ms * US_PER_MS < until_us;
+        }
+    }
+    return false;
+}
+
 /* Counts of the voters other than the leader, by their disk space. */
 struct census {
     int majority;       /* size of a majority of all voters */
@@ -236,16 +270,16 @@ void raft_group_leave_disk(struct raft_group *g)
     }
 }
 
-static void note_full(struct raft_group_full_disks *f, int32_t node, uint64_t now_us)
+static void note_full(struct full_peer *peers, int32_t node, uint64_t now_us)
 {
-    struct full_peer *slot = &f->peers[0];
+    struct full_peer *slot = &peers[0];
 
     for (int i = 0; i < PARTITION_REPLICA_COUNT_MAX; i++) {
-        if (f->peers[i].node == node && f->peers[i].until_us != 0) {
-            slot = &f->peers[i];
+        if (peers[i].node == node && peers[i].until_us != 0) {
+            slot = &peers[i];
             break;
         }
-        slot = f->peers[i].until_us < slot->until_us ? &f->peers[i] : slot;
+        slot = peers[i].until_us < slot->until_us ? &peers[i] : slot;
     }
     *slot = (struct full_peer){node, now_us + VALID_US};
 }
@@ -307,7 +341,7 @@ static void take_report(struct raft_group *g, int32_t node)
     if (state_of(g) == NULL) {
         return;
     }
-    note_full(g->full_disks, node, g->core->now_us);
+    note_full(g->full_disks->peers, node, g->core->now_us);
     if (g->leader != g->config.replica_id) {
         return;
     }
@@ -335,5 +369,7 @@ void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)
         take_report(g, m->node);
     } else if (type == TYPE_ADVICE) {
         take_advice(g, m->node, &r);
+    } else if (type == TYPE_PAUSE && state_of(g) != NULL) {
+        note_full(g->full_disks->pauses, m->node, raft_group_now_ms(g) * US_PER_MS);
     }
 }

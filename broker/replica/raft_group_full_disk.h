@@ -7,13 +7,15 @@
 
 #include "broker/replica/raft_group.h"
 
-/* Call for every Raft message from `node`, even while Raft is stopped. If the local disk is full, reports that to the node. */
+/* Call for every Raft message from `node`, even while Raft is stopped. Reports a full disk or a paused copy to the node. */
 void raft_group_report_full_disk(struct raft_group *g, int32_t node);
 /* Call before a follower processes the append in g->body. Returns true if the follower must respond "busy" because its disk is full.
  * The function may instead turn the append into a heartbeat by removing its entries, and then returns false. */
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in);
 /* True if the given replica has reported a full disk within the last second. */
 bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id);
+/* True if the leader must send no entries to this replica, because it is a learner whose node has asked for a pause. */
+bool raft_group_copy_is_paused(const struct raft_group *g, uint64_t replica_id);
 /* True if so many followers have a full disk that the leader could not commit more records. */
 bool raft_group_lacks_space(const struct raft_group *g);
 /* Call when the leader's log refuses records. Transfers leadership if another replica could commit records as the leader. */

@@ -8,6 +8,7 @@
 #include "broker/replica/raft_group_restore.h"
 #include "broker/replica/raft_wire.h"
 #include "broker/replica/replica.h"
+#include "broker/replica/replica_assignment.h"
 #include "broker/replica/replica_id.h"
 #include "broker/replica/replica_takeover.h"
 #include "broker/replica/room_queue.h"
@@ -135,6 +136,7 @@ struct raft_group {
 
     /* The controller's takeover orders (replica_takeover.c). */
     struct replica_orders orders;
+    struct replica_assignment assignment;
     void *watcher_context;
     struct raft_group_stall {
         bool is_on;

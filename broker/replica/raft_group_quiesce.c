@@ -308,8 +308,9 @@ static void follower_left(struct raft_group *g, int32_t node)
 
     for (uint32_t i = 0; g->raft != NULL && raft_peer_get(g->raft, i, &p); i++) {
         if (replica_node(p.replica_id) == node) {
-            raft_group_step(g,
-                            &(struct raft_in){.kind = RAFT_IN_PEER, .peer = {p.replica_id, false}});
+            raft_group_step(
+                g, &(struct raft_in){.kind = RAFT_IN_PEER,
+                                     .peer = {p.replica_id, false, g->assignment.successor}});
         }
     }
 }

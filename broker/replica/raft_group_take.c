@@ -178,7 +178,8 @@ static void peer_changed(struct raft_group *g, const struct raft_member *m, bool
     if (g->serving && (m->roles & RAFT_LEARNER) != 0) {
         raft_group_notify_moved(g, OK); /* a learner is promoted only while its node is alive */
     }
-    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PEER, .peer = {m->replica_id, alive}});
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PEER,
+                                         .peer = {m->replica_id, alive, g->assignment.successor}});
 }
 
 void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)

@@ -35,11 +35,12 @@ bool raft_group_throttle_is_at(const struct raft_group *g, uint64_t after)
 {
     struct raft_peer_view p;
 
-    if (!is_throttled(g, after)) {
+    if (!is_throttled(g, after) && g->full_disks == NULL) {
         return false;
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
-        if ((p.roles & RAFT_LEARNER) != 0 && p.sent == after) {
+        if ((p.roles & RAFT_LEARNER) != 0 && p.sent == after &&
+            (is_throttled(g, after) || raft_group_copy_is_paused(g, p.replica_id))) {
             return true;
         }
     }

@@ -112,3 +112,68 @@ SCENARIO(a_rate_of_one_byte_pauses_the_move_of_a_small_partition, SIM_FEW_SEEDS)
     SCENARIO_CHECK(p != NULL && plog_end(p->log) == BATCHES, "the move did not resume");
     script_client_end(c);
 }
+
+/* ---- the default rate ---- */
+
+static void produce(struct script_client *c, int topic, int batches)
+{
+    const struct script_batch b = {names[topic], 0, 1, BATCH_BYTES, 1};
+
+    for (int i = 0; i < batches; i++) {
+        SCENARIO_CHECK(script_produce(c, script_leader(c, b.topic, 0), &b).error == KAFKA_NONE,
+                       "no record");
+    }
+}
+
+SCENARIO(the_default_throttle_limits_a_target_and_lets_busy_moves_end, SIM_FEW_SEEDS)
+{
+    enum { POLLS_MAX = 150 };
+    static const char *const settings[] = {"weir.fill.rate", "100000", NULL};
+    struct cluster_stage s = {.run = run, .count = BROKERS, .settings = settings};
+    struct script_client *c = script_client_begin(&s);
+
+    for (int t = 0; t < TOPICS; t++) {
+        script_create(c, &(struct script_topic){names[t], 1, {t}, 1, {NULL}});
+        produce(c, t, 2 * BATCHES);
+    }
+    for (int t = 0; t < TOPICS; t++) {
+        script_reassign(c, &(struct script_topic){names[t], 1, {t, TARGET}, 2, {NULL}});
+    }
+    sim_run_for(run->sim, 5 * US_PER_S);
+    SCENARIO_CHECK(copied(c, 1) <= (int64_t)(5 + TOPICS) * RATE, "%" PRId64 " bytes were copied",
+                   copied(c, 1));
+    for (int i = 0; script_describe(c, 0, names[0], 0).isr_nodes.len < 2; i++) {
+        SCENARIO_CHECK(i < POLLS_MAX, "the move does not end");
+        produce(c, 0, 3); /* three times the rate */
+        sim_run_for(run->sim, POLL_US);
+    }
+    script_client_end(c);
+}
+
+/* Of two replicas, the follower returns as a learner, because the leader has continued without it. */
+SCENARIO(the_default_throttle_does_not_slow_a_follower_that_returns, SIM_FEW_SEEDS)
+{
+    enum { TAKEOVER_US = 20 * 1000 * 1000 };
+    static const char *const settings[] = {"weir.fill.rate", "1000", NULL};
+    struct cluster_stage s = {.run = run, .count = BROKERS, .settings = settings};
+    struct script_client *c = script_client_begin(&s);
+
+    for (int t = 0; t < TOPICS; t++) {
+        script_create(c, &(struct script_topic){names[t], 1, {0, TARGET, 1}, 2 + t, {NULL}});
+    }
+    sim_node_kill(s.brokers[TARGET].machine);
+    cluster_stage_down(&s, TARGET);
+    sim_run_for(run->sim, TAKEOVER_US);
+    for (int t = 0; t < TOPICS; t++) {
+        produce(c, t, BATCHES);
+        /* A new order puts a configuration entry after the records, which makes them count as old. */
+        script_reassign(c, &(struct script_topic){names[t], 1, {TARGET, 0, 1}, 2 + t, {NULL}});
+    }
+    sim_run_for(run->sim, SLACK_US);
+    (void)sim_node_restart(s.brokers[TARGET].machine);
+    SCENARIO_CHECK(cluster_stage_up(&s, TARGET), "no startup");
+    sim_run_for(run->sim, SLACK_US);
+    SCENARIO_CHECK(copied(c, 1) == (int64_t)TOPICS * TOPIC_BYTES,
+                   "only %" PRId64 " bytes were copied", copied(c, 1));
+    script_client_end(c);
+}

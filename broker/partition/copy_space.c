@@ -1,0 +1,98 @@
+/* broker/partition/copy_space.c: each core measures the disk for itself.
+ *
+ * The less space is left, the more often it measures.
+ */
+#include "broker/partition/copy_space.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/resources.h"
+#include "broker/image/config_view.h"
+#include "broker/placement/planner.h"
+
+enum {
+    /* Between two measurements, copies at 1 GB/s use a tenth of the free space. */
+    FREE_BYTES_PER_US = 10 * 1000,
+    INTERVAL_US_MIN = 10 * 1000,
+    INTERVAL_US_MAX = 500 * 1000,
+};
+
+struct copy_space {
+    struct core *core;
+    bool is_watching; /* the timer or the measurement is pending */
+    struct timer timer;
+    struct resources_wait wait;
+};
+
+static bool lacks_space(const struct core *c, const struct resources *now)
+{
+    struct config_view view = config_view_of(c->config, c->image);
+
+    return now->has_disk && planner_pauses_copies(
+                                (int64_t)now->disk.total_bytes, (int64_t)now->disk.free_bytes,
+                                (int32_t)config_view_i64(&view, CONFIG_WEIR_BALANCER_DISK_PERCENT));
+}
+
+static void measured(struct resources_wait *w, const struct resources *now)
+{
+    struct copy_space *s = CONTAINER_OF(w, struct copy_space, wait);
+    struct core *c = s->core;
+    bool pauses = c->raft.copy_count > 0 && lacks_space(c, now);
+    uint64_t interval_us = MAX(now->disk.free_bytes / FREE_BYTES_PER_US, (uint64_t)INTERVAL_US_MIN);
+
+    if (pauses && !c->raft.pauses_copies) {
+        log_warn("reassignments to this node are paused, because its disk is almost full",
+                 "replicas=%u free_bytes=%" PRIu64 ": free disk space, or cancel the reassignments",
+                 c->raft.copy_count, now->disk.free_bytes);
+    }
+    c->raft.pauses_copies = pauses;
+    c->stats.replica_copies_paused = pauses ? c->raft.copy_count : 0;
+    s->is_watching = c->raft.copy_count > 0;
+    if (s->is_watching) {
+        core_timer(c, &s->timer,
+                   pauses || !now->has_disk ? INTERVAL_US_MAX
+                                            : MIN(interval_us, (uint64_t)INTERVAL_US_MAX));
+    }
+}
+
+static void measure(struct timer *t)
+{
+    struct copy_space *s = CONTAINER_OF(t, struct copy_space, timer);
+
+    resources_measure(s->core, &s->wait);
+}
+
+void copy_space_watch(struct core *c)
+{
+    struct copy_space *s = c->partitions.copy_space;
+
+    if (s != NULL && !s->is_watching && c->raft.copy_count > 0) {
+        s->is_watching = true;
+        core_timer(c, &s->timer, 0);
+    }
+}
+
+enum err copy_space_open(struct core *c)
+{
+    struct copy_space *s = mem_alloc(sizeof(*s));
+
+    if (s == NULL) {
+        return fail(ERR_NOMEM, "no memory to watch the disk space");
+    }
+    *s = (struct copy_space){.core = c, .timer.fire = measure, .wait.done = measured};
+    c->partitions.copy_space = s;
+    copy_space_watch(c);
+    return OK;
+}
+
+void copy_space_free(struct core *c)
+{
+    struct copy_space *s = c->partitions.copy_space;
+
+    if (s != NULL) {
+        timer_wheel_cancel(&c->timers, &s->timer);
+        resources_cancel(&s->wait);
+        mem_free(s);
+        c->partitions.copy_space = NULL;
+    }
+}
