@@ -12,12 +12,12 @@
 #include "broker/queues/share_hidden.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
+#include "broker/queues/share_reply.h"
 #include "broker/queues/share_schedule.h"
 
 enum {
     WORK_MAX = 16384, /* budget in share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
-    RANGES_MAX = 512,       /* a batch with more acquired ranges is sent whole */
     POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
 };
 
@@ -47,95 +47,17 @@ struct walk {
     int16_t isolated_count; /* delivery count of the records that isolate() chose, or 0 */
     struct share_span
         *fresh; /* the newest locked span, if it has new records and can be extended */
-    struct share_range ranges[RANGES_MAX]; /* the ranges acquired in the reader's current batch */
-    size_t range_count;
+    struct share_reply reply;
 };
 
-/* ---- the reply ---- */
+/* ---- pieces: consecutive offsets with the same decision ---- */
 
-/* Copies the added records. Call it before the reader leaves their batch. */
-static void reply_flush(struct walk *w)
-{
-    if (w->range_count > RANGES_MAX) {
-        w->ranges[0] = (struct share_range){0, w->sp->reader.batch.header.record_count};
-        w->range_count = 1;
-    }
-    if (w->range_count > 0) {
-        share_reader_copy(&w->sp->reader, w->ranges, w->range_count,
-                          &w->part->attempt.record_bytes);
-    }
-    w->range_count = 0;
-}
-
-/* Reserves the memory for one more range of the reader's batch, so that no record is locked without being sent. Returns false if the
- * reply is full or memory is short. If an empty reply has no memory, it sets the part's error. */
-static bool reply_reserve(struct walk *w)
-{
-    struct share_part *part = w->part;
-    size_t bytes = w->sp->reader.batch.bytes.len;
-    bool is_first = part->attempt.is_first && part->attempt.record_count == 0;
-
-    if (w->range_count == 0 && !is_first &&
-        part->attempt.record_bytes.len + bytes > part->attempt.bytes_max) {
-        return false;
-    }
-    if (buf_reserve(&part->attempt.record_bytes, bytes) != OK ||
-        buf_reserve(&part->attempt.acquired_ranges, sizeof(struct share_acquired)) != OK) {
-        part->result.error = part->attempt.record_count == 0 ? KAFKA_STORAGE_ERROR : KAFKA_NONE;
-        return false;
-    }
-    return true;
-}
-
-static struct share_acquired *last_acquired(const struct share_part *part)
-{
-    const struct buf *b = &part->attempt.acquired_ranges;
-
-    ASSERT(b->len > 0);
-    return (struct share_acquired *)(void *)(b->at + b->len) - 1;
-}
-
-/* Returns whether records of this span, from `first` on, extend the last acquired range. As in Kafka, a range ends at the first batch
- * boundary after batch_size records. */
-static bool reply_continues(const struct walk *w, int64_t first, const struct share_span *span)
-{
-    if (w->part->attempt.record_count == 0) {
-        return false;
-    }
-    const struct share_acquired *last = last_acquired(w->part);
-    const struct share_call *call = w->part->call;
-
-    return last->last_offset + 1 == first && last->delivery_count == span->delivery_count &&
-           last->first_received_ms == span->first_received_ms &&
-           (w->range_count > 0 || call->record_limit || call->batch_size <= 0 ||
-            first - last->first_offset < call->batch_size);
-}
-
-/* Adds records of `span`, which must come after all earlier ones. */
 static void reply_add(struct walk *w, struct share_range range, const struct share_span *span)
 {
-    struct share_part *part = w->part;
-    size_t count = w->range_count;
-
-    if (!reply_continues(w, range.first, span)) {
-        part->attempt.acquired_ranges.len += sizeof(struct share_acquired);
-        *last_acquired(part) =
-            (struct share_acquired){.first_offset = range.first,
-                                    .delivery_count = span->delivery_count,
-                                    .first_received_ms = span->first_received_ms};
-    }
-    last_acquired(part)->last_offset = range.last;
-    if (count > 0 && count <= RANGES_MAX && w->ranges[count - 1].last + 1 == range.first) {
-        w->ranges[count - 1].last = range.last;
-    } else if (w->range_count++ < RANGES_MAX) {
-        w->ranges[count] = range;
-    }
-    part->attempt.record_count += (int32_t)(range.last - range.first + 1);
+    share_reply_add(&w->reply, range, span);
     w->room -= range.last - range.first + 1;
     w->last_offset = range.last;
 }
-
-/* ---- pieces: consecutive offsets with the same decision ---- */
 
 /* Removes the offsets up to `last` from the source, and returns them as a span. Returns NULL if out of memory. */
 static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_hash)
@@ -197,7 +119,7 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
     bool is_plain = w->span == NULL && key_hash == 0;
 
     ASSERT(range.first > w->last_offset && last < partition_high_watermark(w->sp->partition));
-    if (is_plain && w->fresh != NULL && reply_continues(w, range.first, w->fresh)) {
+    if (is_plain && w->fresh != NULL && share_reply_continues(&w->reply, range.first, w->fresh)) {
         share_spans_extend(w->state, w->fresh, last);
         reply_add(w, range, w->fresh);
         return;
@@ -285,7 +207,7 @@ static void apply(struct walk *w, int64_t last, const struct share_decision *v)
         return;
     } else if (w->span != NULL && span_is_exhausted(w->state, w->span)) {
         give_up_exhausted(w, last);
-    } else if ((w->room <= 0 && w->is_strict) || !reply_reserve(w)) {
+    } else if ((w->room <= 0 && w->is_strict) || !share_reply_reserve(&w->reply)) {
         w->is_over = true;
         return;
     } else {
@@ -368,10 +290,10 @@ static enum err walk_batch(struct walk *w)
     bool is_deliverable = false;
     int64_t next = 0;
 
-    if (w->range_count > 0 && w->offset >= batch_next_offset(h)) {
-        reply_flush(w);
+    if (w->reply.range_count > 0 && w->offset >= batch_next_offset(h)) {
+        share_reply_flush(&w->reply);
     }
-    enum err e = w->range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
+    enum err e = w->reply.range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
 
     if (e == ERR_NOT_FOUND) {
         skip_to(w, MIN(next, w->end));
@@ -540,7 +462,7 @@ static enum err walk(struct walk *w)
     if (w->failure.err != OK) {
         share_partition_plan_sweep(sp); /* the sweep detects when the log is repaired */
     }
-    reply_flush(w);
+    share_reply_flush(&w->reply);
     share_reader_release(&sp->reader);
     if (e == ERR_NOT_FOUND && sp->state.keys.starved.root != NULL) {
         return scanned;
@@ -587,6 +509,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     struct walk w = {
         .sp = sp,
         .part = part,
+        .reply = {.part = part, .reader = &sp->reader},
         .holder = {.member = call->member, .client_id = call->client_id, .now_ms = now_ms},
         .hiding = {.holder = call->member,
                    .client_id = call->client_id,

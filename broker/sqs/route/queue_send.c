@@ -12,6 +12,7 @@
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 #include "broker/sqs/route/routed_call.h"
+#include "broker/sqs/route/send_batch.h"
 #include "protocol/queue_headers.h"
 #include "schema/apis.h"
 #include "schema/init_producer_id.h"
@@ -30,17 +31,6 @@ enum {
     PRODUCER_ID_US = 2 * US_PER_S,
     PRODUCER_RETRY_US = 50 * US_PER_MS,
     IDLE_US = 5 * US_PER_S,
-};
-
-/* The records that are written together. A cancelled entry leaves the list, but its record stays. */
-struct send_batch {
-    struct list_link link; /* in its stream */
-    struct batch_builder records;
-    struct list
-        entries; /* struct queue_send_entry; an entry's index is its record's offset delta */
-    uint64_t created_us;
-    bool is_closed;   /* the batch takes no more records */
-    bool is_repeated; /* the batch has been sent again with a new producer id */
 };
 
 enum stream_state {
@@ -81,93 +71,6 @@ static void advance(struct send_stream *s);
 static struct send_batch *batch_at(struct list_link *link)
 {
     return link == NULL ? NULL : CONTAINER_OF(link, struct send_batch, link);
-}
-
-/* ---- batches ---- */
-
-/* `bytes_max` limits the whole batch. Returns NULL if out of memory. */
-static struct send_batch *send_batch_new(size_t bytes_max, uint64_t now_us)
-{
-    struct send_batch *b = mem_zalloc(1, sizeof(*b));
-
-    if (b != NULL) {
-        batch_builder_init(&b->records, bytes_max - MIN(bytes_max, (size_t)BATCH_HEADER_BYTES));
-        b->created_us = now_us;
-    }
-    return b;
-}
-
-static void send_batch_free(struct send_batch *b)
-{
-    if (b != NULL) {
-        ASSERT(list_empty(&b->entries));
-        batch_builder_deinit(&b->records);
-        mem_free(b);
-    }
-}
-
-static void attach(struct send_batch *b, struct queue_send_entry *entry, int32_t index)
-{
-    entry->batch = b;
-    entry->index = index;
-    list_add_last(&b->entries, &entry->link);
-}
-
-static enum err copy_records(const struct send_batch *b, struct send_batch *halves[2])
-{
-    struct record_reader reader;
-    struct record record;
-
-    record_reader_init(&reader, buf_view(&b->records.records), b->records.count);
-    while (record_next(&reader, &record) == OK) {
-        struct send_batch *half = halves[record.offset_delta >= b->records.count / 2];
-
-        TRY(batch_builder_add_record(&half->records,
-                                     b->records.base_timestamp + record.timestamp_delta, &record));
-    }
-    return OK;
-}
-
-/* Moves the records and entries into two new closed batches. After ERR_NOMEM nothing has changed. */
-static enum err send_batch_split(struct send_batch *b, struct send_batch *halves[2])
-{
-    int32_t middle = b->records.count / 2;
-
-    ASSERT(middle > 0);
-    halves[0] = send_batch_new(INT32_MAX, b->created_us);
-    halves[1] = send_batch_new(INT32_MAX, b->created_us);
-    if (halves[0] == NULL || halves[1] == NULL || copy_records(b, halves) != OK) {
-        send_batch_free(halves[0]);
-        send_batch_free(halves[1]);
-        return fail(ERR_NOMEM, "out of memory for a batch of messages");
-    }
-    halves[0]->is_closed = halves[1]->is_closed = true;
-    while (!list_empty(&b->entries)) {
-        struct queue_send_entry *entry =
-            CONTAINER_OF(list_take(&b->entries), struct queue_send_entry, link);
-        bool is_second = entry->index >= middle;
-
-        attach(halves[is_second], entry, entry->index - (is_second ? middle : 0));
-    }
-    return OK;
-}
-
-/* Gives each entry its result, calls done() for the sends that are then complete, and frees the batch. done() may start and end any sends. */
-static void send_batch_complete(struct send_batch *b, enum kafka_error error, int64_t base_offset)
-{
-    while (!list_empty(&b->entries)) {
-        struct queue_send_entry *entry =
-            CONTAINER_OF(list_take(&b->entries), struct queue_send_entry, link);
-        struct queue_send *op = entry->send;
-
-        entry->batch = NULL;
-        entry->error = error;
-        entry->offset = error == KAFKA_NONE ? base_offset + entry->index : -1;
-        if (--op->pending == 0) {
-            op->done(op);
-        }
-    }
-    send_batch_free(b);
 }
 
 /* ---- streams ---- */
@@ -516,7 +419,7 @@ static enum err add_to(struct send_stream *s, struct send_batch *b, struct queue
     size_t before = b->records.records.len;
 
     TRY(batch_builder_add(&b->records, &entry->record));
-    attach(b, entry, b->records.count - 1);
+    send_batch_attach(b, entry, b->records.count - 1);
     count_bytes(s, b->records.records.len, before);
     return OK;
 }
