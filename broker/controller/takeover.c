@@ -100,7 +100,11 @@ bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t
     now.memberships = memberships;
     now.takeover = (struct image_takeover){.replica_id = image_replica_id(old, survivor),
                                            .term = (int32_t)term,
-                                           .forced_term = (int32_t)term};
+                                           .forced_term = (int32_t)term,
+                                           .first_forced_term = old->takeover.first_forced_term};
+    if (now.takeover.first_forced_term == 0 && image_allows(metadata_draft(m), FEATURE_LEVEL_5)) {
+        now.takeover.first_forced_term = (int32_t)term;
+    }
     metadata_put_partition_change(m, topic, partition, &now);
     log_warn("forcing an unclean leader election; records that only other replicas have are lost",
              "topic=%.*s partition=%d leader=%d epoch=%d", BYTES_ARG(topic->name), partition,

@@ -3,9 +3,13 @@
  * STALE    The survey uses the request's metadata image, which may be outdated when the survey ends. So the recovery is recorded only
  *          if the partition has not changed since that image. If the request names the survivor that the operator has confirmed,
  *          the recovery is recorded only if the survey chose the same replica.
+ * GROUPS   Below feature level 5, coordinators do not move groups back over lost records. An election is then refused if a group may have
+ *          read such records. `weir partition recover`, which names the survivor, moves the groups itself.
  */
 #include "broker/controller/unclean_election.h"
 
+#include "base/log.h"
+#include "broker/controller/offsets_walk.h"
 #include "broker/controller/survey.h"
 #include "broker/controller/takeover.h"
 #include "broker/image/leaders.h"
@@ -26,6 +30,7 @@ struct unclean_election {
     void (*done)(const struct elect_leaders_request *in, struct elect_leaders_response *out);
     struct unclean_row *rows;
     struct survey survey;
+    struct offsets_walk walk;
     struct metadata_change change;
     struct timer timer;
     uint64_t until_us;
@@ -51,6 +56,7 @@ static void drop(struct request *rq)
     struct unclean_election *e = rq->handler_state;
 
     survey_cancel(&e->survey);
+    offsets_walk_cancel(&e->walk);
     timer_wheel_cancel(&rq->core->timers, &e->timer);
 }
 
@@ -132,6 +138,74 @@ static void decided(struct metadata_change *change)
     look_for_leaders(&e->timer);
 }
 
+/* ---- consumer groups below feature level 5 ---- */
+
+static bool needs_group_check(const struct unclean_election *e, int32_t at)
+{
+    return !image_allows(e->rq->image, FEATURE_LEVEL_5) && e->rows[at].confirmed < 0 &&
+           e->rows[at].out->error_code == KAFKA_NONE && !e->survey.rows[at].topic->internal;
+}
+
+static void refuse_for_groups(const struct unclean_election *e, int32_t at)
+{
+    const struct survey_row *row = &e->survey.rows[at];
+
+    refuse(e->rows[at].out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+           "A consumer group could skip new records, because the upgrade to feature level 5 is not "
+           "finished. Run 'weir partition recover'.");
+    log_warn(
+        "refusing an unclean election, because a consumer group could skip new records; run 'weir "
+        "partition recover'",
+        "topic=%.*s partition=%d", BYTES_ARG(row->topic->name), row->partition);
+}
+
+static void check_offsets(struct offsets_walk *w,
+                          const struct offset_fetch_response_group_topic *topic)
+{
+    const struct unclean_election *e = CONTAINER_OF(w, struct unclean_election, walk);
+
+    for (int32_t i = 0; i < e->survey.row_count; i++) {
+        const struct survey_row *row = &e->survey.rows[i];
+
+        for (int32_t k = 0;
+             uuid_equal(row->topic->id, topic->topic_id) && k < topic->partitions.len; k++) {
+            const struct offset_fetch_response_group_partition *p = &topic->partitions.at[k];
+
+            if (p->partition_index == row->partition && needs_group_check(e, i) &&
+                (p->error_code != KAFKA_NONE ||
+                 p->committed_offset > row->replicas[row->survivor].end_offset)) {
+                refuse_for_groups(e, i);
+            }
+        }
+    }
+}
+
+static void groups_checked(struct offsets_walk *w, bool is_complete)
+{
+    struct unclean_election *e = CONTAINER_OF(w, struct unclean_election, walk);
+
+    for (int32_t i = 0; !is_complete && i < e->survey.row_count; i++) {
+        if (needs_group_check(e, i)) {
+            refuse_for_groups(e, i);
+        }
+    }
+    e->change = (struct metadata_change){.decide = decide, .done = decided};
+    metadata_submit(e->rq->core, &e->change);
+}
+
+static void check_groups(struct unclean_election *e)
+{
+    e->walk = (struct offsets_walk){
+        .image = e->rq->image, .visit = check_offsets, .done = groups_checked};
+    for (int32_t i = 0; i < e->survey.row_count; i++) {
+        if (needs_group_check(e, i)) {
+            offsets_walk_start(e->rq->core, &e->walk);
+            return;
+        }
+    }
+    groups_checked(&e->walk, true);
+}
+
 /* ---- the survey ---- */
 
 static void describe(struct arena *arena, const struct survey_row *row,
@@ -199,8 +273,7 @@ static void surveyed(struct survey *s)
         finish(e);
         return;
     }
-    e->change = (struct metadata_change){.decide = decide, .done = decided};
-    metadata_submit(e->rq->core, &e->change);
+    check_groups(e);
 }
 
 /* Returns false if the partition needs no survey; its error is then set in `out`. */

@@ -10,6 +10,7 @@
 #include "broker/config/config_value.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/host.h"
+#include "broker/coordinators/rewind_monitor.h"
 #include "broker/coordinators/share/share_monitor.h"
 #include "broker/core/node.h"
 #include "broker/image/features.h"
@@ -19,6 +20,7 @@ struct hosted_groups {
     struct machine *machine;
     struct groups *groups;
     struct share_monitor monitor;
+    struct rewind_monitor rewind;
     uint64_t begun_us; /* when loading began */
 };
 
@@ -39,6 +41,7 @@ static enum err create(struct machine *m, void **state)
         return e;
     }
     h->monitor = (struct share_monitor){.core = machine_core(m), .groups = h->groups};
+    rewind_monitor_init(&h->rewind, machine_core(m), h->groups);
     *state = h;
     return OK;
 }
@@ -58,6 +61,7 @@ static void loaded(void *state, int64_t end_offset)
     struct hosted_groups *h = state;
 
     groups_loaded(h->groups, end_offset);
+    rewind_monitor_wake(&h->rewind);
     share_monitor_wake(&h->monitor);
     if (groups_count(h->groups) > 0) {
         log_info("groups loaded", "partition=%d groups=%zu end_offset=%" PRId64 " ms=%" PRIu64,
@@ -81,8 +85,12 @@ static void lost(void *state)
 
 static void ended(void *state, const struct batch_end_transaction *end)
 {
-    groups_transaction_ended(((struct hosted_groups *)state)->groups, end->producer_id,
-                             end->commit);
+    struct hosted_groups *h = state;
+
+    groups_transaction_ended(h->groups, end->producer_id, end->commit);
+    if (offsets_need_rewind(h->groups)) {
+        rewind_monitor_wake(&h->rewind);
+    }
 }
 
 static void image_changed(void *state, const struct image *old)
@@ -90,6 +98,9 @@ static void image_changed(void *state, const struct image *old)
     struct hosted_groups *h = state;
 
     groups_image_changed(h->groups, old);
+    if (offsets_need_rewind(h->groups)) {
+        rewind_monitor_wake(&h->rewind);
+    }
     share_monitor_wake(&h->monitor);
 }
 
@@ -97,6 +108,7 @@ static void destroy(void *state)
 {
     struct hosted_groups *h = state;
 
+    rewind_monitor_deinit(&h->rewind);
     share_monitor_close(&h->monitor);
     if (machine_core(h->machine)->node->closing) {
         groups_forget_calls(h->groups);

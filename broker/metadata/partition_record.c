@@ -91,6 +91,7 @@ void partition_to_record(struct partition_record *r, struct uuid topic_id, int32
     r->weir_takeover_replica = (int64_t)p->takeover.replica_id;
     r->weir_takeover_term = p->takeover.term;
     r->weir_forced_term = p->takeover.forced_term;
+    r->weir_first_forced_term = p->takeover.first_forced_term;
 }
 
 static bool same_replicas(const struct image_partition *a, const struct image_partition *b)
@@ -126,6 +127,7 @@ void partition_to_change(struct partition_change_record *r, const struct image_p
         r->weir_takeover_replica = all.weir_takeover_replica;
         r->weir_takeover_term = all.weir_takeover_term;
         r->weir_forced_term = all.weir_forced_term;
+        r->weir_first_forced_term = all.weir_first_forced_term;
     }
 }
 
@@ -198,7 +200,8 @@ enum err partition_from_record(const struct partition_record *r, struct arena *a
                                     .leader_epoch = r->leader_epoch,
                                     .epoch = r->partition_epoch,
                                     .takeover = {(uint64_t)r->weir_takeover_replica,
-                                                 r->weir_takeover_term, r->weir_forced_term}};
+                                                 r->weir_takeover_term, r->weir_forced_term,
+                                                 r->weir_first_forced_term}};
     return read_replicas(r, arena, out);
 }
 
@@ -218,8 +221,9 @@ enum err partition_take_change(const struct partition_change_record *r, struct a
         p->leader_epoch = (int32_t)((uint32_t)p->leader_epoch + 1);
     }
     if (r->weir_takeover_term > 0) {
-        p->takeover = (struct image_takeover){(uint64_t)r->weir_takeover_replica,
-                                              r->weir_takeover_term, r->weir_forced_term};
+        p->takeover =
+            (struct image_takeover){(uint64_t)r->weir_takeover_replica, r->weir_takeover_term,
+                                    r->weir_forced_term, r->weir_first_forced_term};
     }
     p->epoch = (int32_t)((uint32_t)p->epoch + 1);
     return OK;

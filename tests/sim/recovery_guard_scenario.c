@@ -7,6 +7,8 @@
 #include "schema/elect_leaders.h"
 #include "tests/sim/operator/shell.h"
 #include "tests/sim/sim_disk_copy.h"
+#include "tests/sim/sqs_caller.h"
+#include "tests/sim/sqs_clients.h"
 
 enum { BATCHES = 12, BATCH_BYTES = 300 * 1000, SETTLE_MS = 8000, SCRATCH_BYTES = 64 << 20 };
 
@@ -217,8 +219,6 @@ SCENARIO(recovery_guard_waits_for_the_offsets_of_groups, SIM_FEW_SEEDS)
     expect(&e, "partition recover t --yes --accept-loss", 0, "Recovered 1 partition");
     site_power_on(s, 0);
     estate_sleep(&e, SETTLE_MS);
-    expect(&e, "group list -o csv", 0, ",past end\r\n");
-    expect(&e, "group seek g --shift 0 --yes", 0, "");
     expect(&e, "group lag g -o jsonl", 0, "\"committed\":1");
     end(&e);
 }
@@ -244,5 +244,178 @@ SCENARIO(recovery_guard_names_a_group_that_has_members, SIM_FEW_SEEDS)
     expect(&e, "partition recover --yes", 1, "because it has members");
     expect(&e, "partition recover --yes --accept-loss", 0,
            "moved group idle back from offset 3 to 1");
+    end(&e);
+}
+
+/* ---- elections without the command ---- */
+
+static void elect_and_append(struct estate *e, int records)
+{
+    SCENARIO_CHECK(elect_like_kafka(e->primary) == KAFKA_NONE, "the election is refused");
+    estate_sleep(e, SETTLE_MS);
+    for (int i = 0; i < records; i++) {
+        (void)append(e->primary, 1);
+    }
+}
+
+SCENARIO(recovery_guard_moves_groups_back_after_any_unclean_election, SIM_FEW_SEEDS)
+{
+    const bool is_tiered = run->seed % 3 == 0;
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    if (is_tiered) {
+        (void)shell_until(&e, s, "topic alter t -c remote.storage.enable=true");
+    }
+    lose_what_the_group_has_read(&e, run->seed % 3 == 1 ? "0" : "2");
+    if (run->seed % 2) {
+        elect_and_append(&e, 0);
+    } else {
+        (void)shell_until(&e, s, "topic alter t -c unclean.leader.election.enable=true");
+        estate_sleep(&e, 2 * SETTLE_MS);
+    }
+    for (int i = 0; i < 4; i++) {
+        (void)append(s, 1);
+    }
+    site_power_on(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    expect(&e, "group lag g -o jsonl", 0, is_tiered ? "\"committed\":2" : "\"committed\":1");
+
+    /* A later commit stays, and a second election moves it back only over its own loss. */
+    (void)shell_until(&e, s, "group seek g --to 4 --yes");
+    site_power_off(s, SITE_ALL);
+    site_power_on(s, SITE_ALL);
+    shell_await_health(&e, s);
+    site_shut_down(s, 1);
+    estate_sleep(&e, SETTLE_MS);
+    (void)append(s, 1);
+    (void)shell_until(&e, s, "group seek idle --to end --yes");
+    site_power_off(s, 0);
+    site_power_on(s, 1);
+    estate_sleep(&e, 2 * SETTLE_MS);
+    (void)elect_like_kafka(s);
+    estate_sleep(&e, SETTLE_MS);
+    const int64_t first_new = append(s, 1);
+
+    site_power_on(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    expect(&e, "group lag g -o jsonl", 0, "\"committed\":4");
+    expect(&e, "group lag idle -o jsonl", 0, estate_text(&e, "\"committed\":%" PRId64, first_new));
+    end(&e);
+}
+
+SCENARIO(recovery_guard_refuses_at_level_4_only_if_a_group_could_skip, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"offsets.topic.num.partitions", "1", "weir.feature.level.max",
+                                    "4", NULL};
+    const bool is_offline = run->seed % 3 == 0;
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+
+    lose_what_the_group_has_read(&e, is_offline ? "0" : "2");
+    SCENARIO_CHECK(elect_like_kafka(s) == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE, "no refusal");
+    if (run->seed % 3 == 1) {
+        (void)shell_until(&e, s, "group delete g idle --yes");
+        elect_and_append(&e, 1);
+    } else {
+        expect(&e,
+               is_offline ? "partition recover t --yes --accept-loss" : "partition recover t --yes",
+               0, "Recovered 1 partition");
+    }
+    end(&e);
+}
+
+/* Appends a record that only node 0 has. */
+static void append_alone(struct estate *e)
+{
+    site_shut_down(e->primary, 1);
+    estate_sleep(e, SETTLE_MS);
+    (void)append(e->primary, 1);
+}
+
+static void lose_node_0(struct estate *e, int new_records)
+{
+    site_power_off(e->primary, 0);
+    site_power_on(e->primary, 1);
+    estate_sleep(e, 2 * SETTLE_MS);
+    elect_and_append(e, new_records);
+}
+
+static void lose_node_0_while_consuming(void *estate, uint32_t request)
+{
+    enum { IDLE_REQUEST = 15 };
+    struct estate *e = estate;
+
+    if (request == IDLE_REQUEST) {
+        lose_node_0(e, e->run->seed % 2 ? 1 : 3);
+    }
+}
+
+SCENARIO(recovery_guard_moves_a_running_consume_command_back, SIM_FEW_SEEDS)
+{
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+    const struct command how = {.machine = e.desk,
+                                .arena = run->arena,
+                                .on_request = lose_node_0_while_consuming,
+                                .context = &e};
+
+    (void)append(s, 1);
+    append_alone(&e);
+    (void)append(s, 1);
+    const struct command_result r = command_run(
+        &how, "consume t --from 2 -n 2 -o jsonl --timeout 120 -b %s", s->stage.voters[2].at.host);
+
+    SCENARIO_CHECK(r.status == 0 && strstr(r.out, "\"offset\":1") != NULL,
+                   "a new record is skipped: %s%s", r.out, r.err);
+    end(&e);
+}
+
+/* Receives one message, and returns the request that deletes it. */
+static const char *receive_one(struct estate *e, struct sqs_caller *sqs, const char *host)
+{
+    const struct json_node *response =
+        sqs_caller_try(sqs, host, "ReceiveMessage",
+                       "{'QueueUrl':'t','WaitTimeSeconds':1,'VisibilityTimeout':3600}");
+    const struct json_node *all = json_tree_find(response, BYTES("Messages"));
+
+    SCENARIO_CHECK(all != NULL && all->count > 0, "a message is skipped");
+    return (const char *)arena_format(
+               e->run->arena, "{'QueueUrl':'t','ReceiptHandle':'%.*s'}",
+               BYTES_ARG(json_tree_string(json_tree_find(all->items, BYTES("ReceiptHandle")))))
+        .at;
+}
+
+SCENARIO(recovery_guard_delivers_the_new_message_at_a_deleted_offset, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"offsets.topic.num.partitions", "1",
+                                    "share.coordinator.state.topic.num.partitions", "1", NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+    struct sqs_caller *sqs = sqs_caller_new(run->sim, "10.0.9.26", run->arena);
+    const char *host = s->stage.voters[2].at.host;
+
+    site_shut_down(s, 2);
+    sqs_clients_configure(&s->stage, 2);
+    site_power_on(s, 2);
+    shell_await_health(&e, s);
+    (void)shell_until(&e, s,
+                      "topic alter t -c weir.queue=true -c message.timestamp.type=LogAppendTime");
+    SCENARIO_CHECK(sqs_caller_try(sqs, host, "CreateQueue", "{'QueueName':'t'}") != NULL,
+                   "no queue");
+    (void)append(s, 1);
+    estate_sleep(&e, SETTLE_MS);
+    (void)receive_one(&e, sqs, host);
+    append_alone(&e);
+    const char *lost = receive_one(&e, sqs, host);
+
+    SCENARIO_CHECK(sqs_caller_try(sqs, host, "DeleteMessage", lost) != NULL, "no deletion");
+    lose_node_0(&e, 1);
+    const char *fresh = receive_one(&e, sqs, host);
+
+    SCENARIO_CHECK(sqs_caller_try(sqs, host, "DeleteMessage", lost) == NULL,
+                   "the handle of a lost message deletes a new one");
+    SCENARIO_CHECK(sqs_caller_try(sqs, host, "DeleteMessage", fresh) != NULL, "no deletion");
+    sqs_caller_free(sqs);
     end(&e);
 }

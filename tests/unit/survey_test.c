@@ -114,7 +114,7 @@ TEST(a_forced_recovery_is_repeated_only_when_its_order_has_expired)
     struct surveyed s = three_replicas();
 
     s.states[1] = s.states[2] = (struct replica_state){0};
-    s.partition.takeover = (struct image_takeover){s.states[0].id, 1004, 1004};
+    s.partition.takeover = (struct image_takeover){s.states[0].id, 1004, 1004, 1004};
     CHECK_EQ(outcome(&s), SURVEY_ELECTS);
     s.states[0].term = 1004;
     CHECK_EQ(outcome(&s), SURVEY_NEEDS_FORCE);

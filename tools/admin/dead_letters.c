@@ -197,7 +197,7 @@ static enum err find_positions(struct cli *c, struct dead_letters *d)
         }
         at = MIN(MAX(at, starts[i].offset), ends[i].offset);
         d->partitions[i] = (struct consumer_partition){
-            i, ends[i].leader, starts[i].offset, ends[i].offset, at, ends[i].offset};
+            i, ends[i].leader, starts[i].offset, ends[i].offset, at, ends[i].offset, 0};
         d->pending += d->sqs_queue.len == 0
                           ? ends[i].offset - at
                           : lag_of(&redriven, d->topic.name, i, ends[i].offset - at);

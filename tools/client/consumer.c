@@ -12,8 +12,10 @@
 
 #include "base/mem.h"
 #include "protocol/compression.h"
+#include "protocol/election_type.h"
 #include "protocol/record_batch.h"
 #include "schema/fetch.h"
+#include "schema/offset_for_leader_epoch.h"
 #include "tools/client/aborted.h"
 
 enum {
@@ -218,11 +220,58 @@ static struct consumer_partition *partition_of(struct consumer *c, int32_t index
     return NULL;
 }
 
+/* Moves p->at back to the end of the surviving records, if there was an unclean election after p->epoch. Returns false if the leader
+ * cannot tell yet. */
+static bool rewind_over_loss(struct consumer *c, struct consumer_partition *p)
+{
+    struct offset_for_leader_epoch_request_partition partition = {
+        .partition = p->index,
+        .current_leader_epoch = -1,
+        .leader_epoch = MIN(p->epoch, INT32_MAX - FORCED_TERM_GAP) + FORCED_TERM_GAP / 2};
+    struct offset_for_leader_epoch_request_topic topic = {.topic = c->options.topic,
+                                                          .partitions = {&partition, 1}};
+    const struct offset_for_leader_epoch_request rq = {.replica_id = -1, .topics = {&topic, 1}};
+    struct offset_for_leader_epoch_response rs;
+    struct client_call call = {
+        .broker = p->leader, .api = API_OFFSET_FOR_LEADER_EPOCH, .request = &rq, .response = &rs};
+
+    if (client_do(c->options.client, &call, &c->arena) != OK || rs.topics.len != 1 ||
+        rs.topics.at[0].partitions.len != 1 ||
+        rs.topics.at[0].partitions.at[0].error_code != KAFKA_NONE) {
+        return false;
+    }
+    const int64_t end = rs.topics.at[0].partitions.at[0].end_offset;
+
+    p->at = end < 0 ? p->at : MIN(p->at, end);
+    return true;
+}
+
+static bool suggests_loss(const struct consumer_partition *p,
+                          const struct fetch_response_partition *rs)
+{
+    struct bytes records = rs->records;
+    struct batch first;
+
+    return p->epoch > 0 && (rs->error_code == KAFKA_OFFSET_OUT_OF_RANGE ||
+                            (batch_next(&records, &first) == OK &&
+                             (int64_t)first.header.leader_epoch - p->epoch > FORCED_TERM_GAP / 2));
+}
+
 static enum err take_partition(struct consumer *c, const struct fetch_response_partition *rs)
 {
     struct consumer_partition *p = partition_of(c, rs->partition_index);
 
     if (p == NULL) {
+        return OK;
+    }
+    const int64_t fetched_at = p->at;
+
+    if (suggests_loss(p, rs) && !rewind_over_loss(c, p)) {
+        c->refusal = (struct consumer_refusal){p, KAFKA_LEADER_NOT_AVAILABLE, -1, -1};
+        c->unsettled = true;
+        return OK;
+    }
+    if (p->at != fetched_at) {
         return OK;
     }
     if (rs->error_code == KAFKA_NONE) {
@@ -296,6 +345,7 @@ static enum err next_batch(struct consumer *c)
         }
         TRY(e);
         const struct batch_header *h = &c->batch.header;
+        c->now->epoch = c->now->epoch > 0 ? MAX(c->now->epoch, h->leader_epoch) : 0;
         bool aborted = c->options.read_committed && aborted_filter_drops(&c->aborted, h);
         if (batch_next_offset(h) <= c->now->at) {
             continue;

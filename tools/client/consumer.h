@@ -20,6 +20,8 @@ struct consumer_partition {
     int64_t start, end; /* of its log when the reading began */
     int64_t at;         /* the next offset to read */
     int64_t to;         /* stop before this one; INT64_MAX: never */
+    /* Optional: the leader epoch when the reading began. If it is set, `at` moves back over records that an unclean election loses. */
+    int32_t epoch;
 };
 
 struct consumed {

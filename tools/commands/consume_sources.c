@@ -291,6 +291,10 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
                                         .leader = cluster_leader(topic, partitions.at[i]),
                                         .at = committed[i],
                                         .to = committed[i]};
+        if (partitions.at[i] >= 0 && partitions.at[i] < topic->partitions.len &&
+            topic->partitions.at[partitions.at[i]].partition_index == partitions.at[i]) {
+            s->partitions[i].epoch = MAX(topic->partitions.at[partitions.at[i]].leader_epoch, 0);
+        }
         s->committed[i] = committed[i];
         s->waits[i] = true;
     }

@@ -119,6 +119,7 @@ struct groups {
     /* The others. A new image visits only those, because each SQS queue has a share group. */
     struct list non_share;
     struct pending_offsets pending;
+    bool needs_rewind; /* an offset may have become unchecked (offsets/offsets_rewind.h) */
     struct coordinator_timer expiry;
     struct group_load load;
 };

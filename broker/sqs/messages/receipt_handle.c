@@ -15,6 +15,20 @@ enum {
     TEXT_BYTES = (HANDLE_BYTES * 4 + 2) / 3,
 };
 
+struct uuid receipt_handle_queue_id(struct uuid queue_id, const struct image_topic *topic,
+                                    int32_t partition)
+{
+    if (topic == NULL || partition < 0 || partition >= topic->partition_count) {
+        return queue_id;
+    }
+    const struct image_takeover *t = &topic->partitions[partition].takeover;
+
+    for (size_t i = 0; t->first_forced_term > 0 && i < sizeof(t->forced_term); i++) {
+        queue_id.at[i] ^= (uint8_t)((uint32_t)t->forced_term >> (8 * i));
+    }
+    return queue_id;
+}
+
 struct bytes receipt_handle_text(struct arena *a, const struct receipt_handle *handle)
 {
     uint8_t raw[HANDLE_BYTES];

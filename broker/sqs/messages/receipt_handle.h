@@ -6,12 +6,18 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/image/image.h"
 #include "broker/sqs/route/queue_ops.h"
 
 struct receipt_handle {
     struct uuid queue_id; /* differs between queues that had the same name or topic */
     struct queue_receipt receipt;
 };
+
+/* Returns the queue_id for the handles of a partition. It changes with each forced recovery from feature level 5 on, because the handle of a
+ * lost message would otherwise delete the new message at its offset. `topic` may be NULL. */
+struct uuid receipt_handle_queue_id(struct uuid queue_id, const struct image_topic *topic,
+                                    int32_t partition);
 
 /* Returns null if the arena is exhausted. */
 struct bytes receipt_handle_text(struct arena *a, const struct receipt_handle *handle);

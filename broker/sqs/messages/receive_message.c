@@ -263,7 +263,11 @@ static void write_system_attributes(const struct receive *r, const struct queue_
 static enum err write_message(const struct receive *r, const struct queue_message *received)
 {
     struct sqs_call *call = r->request.call;
-    const struct receipt_handle handle = {r->queue_id, received->receipt};
+    const struct receipt_handle handle = {
+        receipt_handle_queue_id(r->queue_id,
+                                image_topic_by_id(call->core->image, r->op.target.topic_id),
+                                received->receipt.partition),
+        received->receipt};
     const struct sqs_record_place place = {r->op.target.topic_id, received->receipt.partition,
                                            received->receipt.offset, received->timestamp_ms};
     char id[UUID_DASHED_BYTES + 1], md5[SQS_MD5_TEXT_BYTES + 1];

@@ -114,7 +114,11 @@ static bool read_entry(struct settle *s, const struct sqs_queue_record *queue, i
     }
     if (!receipt_handle_parse(call->arena, text, &handle)) {
         *failure = invalid_handle(s, index);
-    } else if (!uuid_equal(handle.queue_id, queue->queue_id)) {
+    } else if (!uuid_equal(
+                   handle.queue_id,
+                   receipt_handle_queue_id(queue->queue_id,
+                                           image_topic_by_id(call->core->image, queue->topic_id),
+                                           handle.receipt.partition))) {
         *failure = invalid_handle(s, index);
         s->has_foreign_handle = true;
     } else {

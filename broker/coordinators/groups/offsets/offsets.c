@@ -186,7 +186,7 @@ static struct committed_offset *partition_get(struct groups *g, struct group *gr
         mem_counted_free(old);
     }
     *o = (struct committed_offset){.partition = partition,
-                                   .metadata_max = (uint32_t)metadata_len & INT32_MAX};
+                                   .metadata_max = (uint32_t)metadata_len & (INT32_MAX >> 1)};
     bool had_buckets = t->partitions.buckets != NULL;
 
     map_add(&t->partitions, hash_of(g, partition), &o->link);
@@ -215,7 +215,7 @@ static int64_t retention_of(const struct offset_commit_value *value)
     int64_t ms;
 
     if (value->expire_timestamp == OFFSET_NO_EXPIRY) {
-        return OFFSET_NO_RETENTION;
+        return value->weir_retention_ms > 0 ? value->weir_retention_ms : OFFSET_NO_RETENTION;
     }
     if (__builtin_sub_overflow(value->expire_timestamp, value->commit_timestamp, &ms)) {
         return INT64_MAX;
@@ -235,7 +235,9 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     if (t == NULL) {
         return ERR_NOMEM;
     }
-    struct committed_offset *o = partition_get(g, group, t, key->partition, value->metadata.len);
+    const size_t epoch_bytes = value->weir_partition_epoch > 0 ? sizeof(int32_t) : 0;
+    struct committed_offset *o =
+        partition_get(g, group, t, key->partition, value->metadata.len + epoch_bytes);
     if (o == NULL) {
         topic_drop_if_empty(g, group, t);
         return ERR_NOMEM;
@@ -244,6 +246,10 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     o->offset = value->offset;
     o->leader_epoch = value->leader_epoch;
     o->is_copied = value->weir_copied;
+    o->has_partition_epoch = epoch_bytes > 0;
+    if (o->has_partition_epoch) {
+        memcpy(o->metadata + value->metadata.len, &value->weir_partition_epoch, sizeof(int32_t));
+    }
     o->stamp_ms = stamp_ms;
     o->retention_ms = retention_of(value);
     o->metadata_len = (uint32_t)value->metadata.len;

@@ -21,7 +21,6 @@
 enum {
     IDS_FROM = 10,
     GROUP_ID_NOT_FOUND_FROM = 9,
-    VALUE_VERSION = 4,
     VALUE_VERSION_EXPIRY = 1, /* the only one that has expire_timestamp */
     RECORD_OVERHEAD_BYTES = 128,
     COPY_REFRESH_MS = 30 * 60 * 1000,
@@ -290,6 +289,7 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
         .commit_timestamp = c->now_ms,
         .expire_timestamp = OFFSET_NO_EXPIRY,
         .weir_copied = c->in->weir_copied,
+        .weir_partition_epoch = offsets_current_epoch(t, in->partition_index),
     };
     bool expires = c->in->retention_time_ms != OFFSET_NO_EXPIRY;
 
@@ -306,6 +306,10 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
     if (c->group == NULL) {
         return KAFKA_NONE; /* no memory: the operation's end says so */
     }
+    if (expires && value.weir_partition_epoch > 0) { /* VALUE_VERSION_EXPIRY has no tagged fields */
+        value.weir_retention_ms = MAX(c->in->retention_time_ms, 1);
+        expires = false;
+    }
     if (expires) {
         if (__builtin_add_overflow(c->now_ms, c->in->retention_time_ms, &value.expire_timestamp)) {
             value.expire_timestamp = INT64_MAX;
@@ -314,8 +318,8 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
         value.leader_epoch = in->committed_leader_epoch;
         value.topic_id = t->id;
     }
-    struct group_record r =
-        GROUP_RECORD(offset_commit, expires ? VALUE_VERSION_EXPIRY : VALUE_VERSION, &key, &value);
+    struct group_record r = GROUP_RECORD(
+        offset_commit, expires ? VALUE_VERSION_EXPIRY : OFFSET_VALUE_VERSION, &key, &value);
     r.stamp_ms = groups_stamp_ms(c->g);
     r.transactional = c->by.transactional;
     r.producer_id = c->producer_id;

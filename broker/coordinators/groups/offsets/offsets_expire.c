@@ -162,6 +162,9 @@ static void topic_changed(void *context, const struct image_topic *old,
     struct groups *g = context;
 
     if (now != NULL) {
+        for (int32_t i = 0; i < now->partition_count; i++) {
+            g->needs_rewind |= now->partitions[i].takeover.first_forced_term > 0;
+        }
         return;
     }
     map_for_each(&g->by_id, link)

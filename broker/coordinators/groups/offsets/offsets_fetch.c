@@ -20,7 +20,8 @@ struct offsets_fetch {
     struct group *group; /* NULL: not there */
     struct bytes id;     /* of it, asked for */
     bool by_id;
-    bool stable; /* nothing of a partition for which a transaction has something */
+    bool has_unchecked; /* see offsets_rewind.h */
+    bool stable;        /* nothing of a partition for which a transaction has something */
 };
 
 /* ---- some ---- */
@@ -52,8 +53,7 @@ static const struct image_topic *known(const struct offsets_fetch *f,
 }
 
 /* `t` NULL: there is none of that id, or of that name. With an error, no offset is shown. */
-static void answer_topic(const struct offsets_fetch *f,
-                         const struct offset_fetch_request_group_topic *in,
+static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_request_group_topic *in,
                          const struct image_topic *t, enum kafka_error error,
                          struct offset_fetch_response_group_topic *out)
 {
@@ -77,13 +77,13 @@ static void answer_topic(const struct offsets_fetch *f,
         if (o != NULL && t != NULL && offsets_of_other_topic(o, t->id)) {
             o = NULL;
         }
+        f->has_unchecked |= offsets_is_unchecked(t, o);
         answer_stable(f, f->by_id && t != NULL ? t->name : in->name, o, p);
     }
 }
 
 /* In the order of the request, but topics with an error come last. */
-static void answer_topics(const struct offsets_fetch *f,
-                          const struct offset_fetch_request_group *in,
+static void answer_topics(struct offsets_fetch *f, const struct offset_fetch_request_group *in,
                           struct offset_fetch_response_group *out)
 {
     int32_t at = 0;
@@ -105,7 +105,7 @@ static void answer_topics(const struct offsets_fetch *f,
 /* ---- all ---- */
 
 /* `t`: what has that name now, or NULL. An offset of a former topic of the name is nobody's. */
-static void answer_whole_topic(const struct offsets_fetch *f, const struct offsets_topic *topic,
+static void answer_whole_topic(struct offsets_fetch *f, const struct offsets_topic *topic,
                                const struct image_topic *t,
                                struct offset_fetch_response_group_topic *out)
 {
@@ -118,6 +118,7 @@ static void answer_whole_topic(const struct offsets_fetch *f, const struct offse
     for (int32_t i = 0; i < out->partitions.len && offsets != NULL; i++) {
         if (t == NULL || !offsets_of_other_topic(offsets[i], t->id)) {
             out->partitions.at[shown].partition_index = offsets[i]->partition;
+            f->has_unchecked |= offsets_is_unchecked(t, offsets[i]);
             answer_stable(f, topic->name, offsets[i], &out->partitions.at[shown++]);
         }
     }
@@ -125,7 +126,7 @@ static void answer_whole_topic(const struct offsets_fetch *f, const struct offse
 }
 
 /* A topic without id cannot be named in the newest version: it is left out. */
-static void answer_all(const struct offsets_fetch *f, struct offset_fetch_response_group *out)
+static void answer_all(struct offsets_fetch *f, struct offset_fetch_response_group *out)
 {
     const struct offsets_topic **topics =
         f->group == NULL ? NULL : offsets_topics_sorted(f->arena, f->group);
@@ -149,7 +150,7 @@ static void answer_all(const struct offsets_fetch *f, struct offset_fetch_respon
 
 /* ---- one group, in both forms ---- */
 
-static void answer_group(const struct offsets_fetch *f, const struct offset_fetch_request_group *in,
+static void answer_group(struct offsets_fetch *f, const struct offset_fetch_request_group *in,
                          struct offset_fetch_response_group *out)
 {
     out->group_id = in->group_id;
@@ -234,6 +235,9 @@ void group_offset_fetch(struct groups *g, struct coordinator_call *c)
         }
     } else {
         answer_group(&f, &in->groups.at[c->at], &out->groups.at[c->at]);
+    }
+    if (f.has_unchecked) {
+        c->refuse(c, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     }
     group_call_end(g, group, c);
 }

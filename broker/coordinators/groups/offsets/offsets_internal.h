@@ -27,11 +27,13 @@ struct committed_offset {
     int32_t partition;
     int32_t leader_epoch; /* of the last record read; -1: not known */
     uint32_t metadata_len;
-    uint32_t metadata_max : 31; /* sharing a word saves 16 bytes in the allocator */
-    bool is_copied : 1;         /* by a cluster link */
+    uint32_t metadata_max : 30;   /* sharing a word saves 16 bytes in the allocator */
+    bool is_copied : 1;           /* by a cluster link */
+    bool has_partition_epoch : 1; /* few offsets have one, so it follows the metadata */
     uint8_t metadata[];
 };
 
+enum { OFFSET_VALUE_VERSION = 4 };
 enum { OFFSET_NONE = -1, OFFSET_NO_EXPIRY = -1, OFFSET_NO_RETENTION = -1, OFFSET_NO_EPOCH = -1 };
 
 /* Offsets to be committed, by themselves or within a transaction. */
@@ -55,12 +57,27 @@ static inline struct bytes offsets_metadata(const struct committed_offset *o)
 {
     return (struct bytes){o->metadata, o->metadata_len};
 }
+/* Returns the commit's weir_partition_epoch. */
+static inline int32_t offsets_partition_epoch(const struct committed_offset *o)
+{
+    int32_t epoch = 0;
+
+    if (o->has_partition_epoch) {
+        memcpy(&epoch, o->metadata + o->metadata_len, sizeof(epoch));
+    }
+    return epoch;
+}
 /* Was it committed for another topic of that name? */
 static inline bool offsets_of_other_topic(const struct committed_offset *o, struct uuid topic_id)
 {
     return !uuid_is_zero(o->topic_id) && !uuid_is_zero(topic_id) &&
            !uuid_equal(o->topic_id, topic_id);
 }
+
+/* Returns the weir_partition_epoch for a new commit (offsets_rewind.h). */
+int32_t offsets_current_epoch(const struct image_topic *t, int32_t partition);
+/* Returns true if the offset is unchecked (offsets_rewind.h). Both arguments may be NULL. */
+bool offsets_is_unchecked(const struct image_topic *t, const struct committed_offset *o);
 
 /* All topics in order of name, all partitions in order of number; in `a`. NULL: exhausted, or there are none. */
 const struct offsets_topic **offsets_topics_sorted(struct arena *a, const struct group *group);

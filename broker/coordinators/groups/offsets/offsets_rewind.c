@@ -1,0 +1,153 @@
+/* broker/coordinators/groups/offsets/offsets_rewind.c: finds unchecked offsets, and writes them again.
+ *
+ * A rewritten offset keeps its expiry time. Recoveries below feature level 5 are ignored, because later commits were not marked.
+ */
+#include "broker/coordinators/groups/offsets/offsets_rewind.h"
+
+#include "base/log.h"
+#include "broker/coordinators/groups/offsets/offsets_internal.h"
+#include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/image/leaders.h"
+#include "protocol/election_type.h"
+
+/* Returns the term of the partition's last forced recovery, or 0. `t` may be NULL. */
+static int32_t forced_term_of(const struct image_topic *t, int32_t partition)
+{
+    if (t == NULL || partition < 0 || partition >= t->partition_count) {
+        return 0;
+    }
+    const struct image_takeover *takeover = &t->partitions[partition].takeover;
+
+    return takeover->first_forced_term > 0 ? takeover->forced_term : 0;
+}
+
+int32_t offsets_current_epoch(const struct image_topic *t, int32_t partition)
+{
+    const int32_t term = forced_term_of(t, partition);
+
+    return term == 0 ? 0 : MAX(term, leader_of(t, partition).epoch);
+}
+
+bool offsets_is_unchecked(const struct image_topic *t, const struct committed_offset *o)
+{
+    return t != NULL && o != NULL && offsets_partition_epoch(o) < forced_term_of(t, o->partition) &&
+           !offsets_of_other_topic(o, t->id);
+}
+
+/* Returns an epoch between the commit and the next forced recovery. */
+static int32_t last_epoch_of(const struct image_topic *t, const struct committed_offset *o)
+{
+    const struct image_takeover *takeover = &t->partitions[o->partition].takeover;
+    const int32_t epoch = offsets_partition_epoch(o);
+
+    return epoch == 0 ? takeover->first_forced_term - 1
+                      : epoch + MIN(takeover->forced_term - epoch, FORCED_TERM_GAP / 2) - 1;
+}
+
+void offsets_rewind_note(struct groups *g, struct bytes topic, int32_t partition, int32_t epoch)
+{
+    g->needs_rewind |=
+        g->base.state == COORDINATOR_ACTIVE &&
+        epoch < forced_term_of(image_topic_by_name(groups_image(g), topic), partition);
+}
+
+bool offsets_need_rewind(const struct groups *g)
+{
+    return g->needs_rewind;
+}
+
+struct listing {
+    struct arena *arena;
+    struct unchecked_offset *out;
+    int32_t skip, count, max;
+};
+
+static void list_topic(const struct groups *g, const struct group *group,
+                       const struct offsets_topic *topic, struct listing *l)
+{
+    const struct image_topic *t = image_topic_by_name(groups_image(g), topic->name);
+
+    map_for_each(&topic->partitions, link)
+    {
+        const struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
+
+        if (l->count < l->max && offsets_is_unchecked(t, o) && l->skip-- <= 0) {
+            l->out[l->count++] =
+                (struct unchecked_offset){.group = arena_copy(l->arena, group->id),
+                                          .topic = arena_copy(l->arena, t->name),
+                                          .topic_id = t->id,
+                                          .partition = o->partition,
+                                          .forced_term = forced_term_of(t, o->partition),
+                                          .last_epoch = last_epoch_of(t, o)};
+        }
+    }
+}
+
+int32_t offsets_list_unchecked(struct groups *g, struct arena *arena, int32_t skip,
+                               struct unchecked_offset *out, int32_t max)
+{
+    struct listing l = {.arena = arena, .out = out, .skip = skip, .max = max};
+
+    g->needs_rewind = false;
+    map_for_each(&g->by_id, group_link)
+    {
+        const struct group *group = CONTAINER_OF(group_link, struct group, link);
+
+        map_for_each(&group->offsets.topics, link)
+        {
+            list_topic(g, group, CONTAINER_OF(link, struct offsets_topic, link), &l);
+        }
+        if (l.count == max) {
+            break;
+        }
+    }
+    return l.count;
+}
+
+bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t end)
+{
+    /* A new record would discard the offset of an open transaction. */
+    if (g->base.state != COORDINATOR_ACTIVE || pending_has(g, u->group, u->topic, u->partition) ||
+        !g->base.host.has_room(g->base.host.context, COORDINATOR_ROOM_BYTES)) {
+        return false;
+    }
+    const struct image_topic *t = image_topic_by_id(groups_image(g), u->topic_id);
+    struct group *group = group_find(g, u->group);
+    const struct committed_offset *o =
+        group == NULL ? NULL : offsets_find(g, group, u->topic, u->partition);
+
+    if (!offsets_is_unchecked(t, o) || forced_term_of(t, u->partition) != u->forced_term ||
+        last_epoch_of(t, o) != u->last_epoch) {
+        return true;
+    }
+    const bool is_lost = o->offset > end;
+
+    if (is_lost) {
+        log_warn("moving a group back, because an unclean election lost records that it had read",
+                 "group=%.*s topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64,
+                 BYTES_ARG(u->group), BYTES_ARG(u->topic), u->partition, o->offset, end);
+    }
+    coordinator_begin(&g->base);
+    const struct offset_commit_key key = {
+        .group = u->group, .topic = u->topic, .partition = u->partition};
+    const struct offset_commit_value value = {
+        .offset = MIN(o->offset, end),
+        .leader_epoch = is_lost ? OFFSET_NO_EPOCH : o->leader_epoch,
+        .metadata = is_lost || o->metadata_len == 0
+                        ? BYTES("")
+                        : arena_copy(&g->base.scratch, offsets_metadata(o)),
+        .commit_timestamp = groups_wall_ms(g),
+        .expire_timestamp = OFFSET_NO_EXPIRY,
+        .topic_id = t->id,
+        .weir_copied = o->is_copied,
+        .weir_partition_epoch = offsets_current_epoch(t, u->partition),
+        .weir_retention_ms = MAX(o->retention_ms, 0)};
+    struct group_record record = GROUP_RECORD(offset_commit, OFFSET_VALUE_VERSION, &key, &value);
+
+    record.stamp_ms = o->stamp_ms;
+    if (!g->base.scratch.exhausted) {
+        groups_put(g, group, &record);
+    }
+    coordinator_end(&g->base);
+    return true;
+}

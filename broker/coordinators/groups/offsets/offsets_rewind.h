@@ -1,0 +1,33 @@
+/* broker/coordinators/groups/offsets/offsets_rewind.h: moves committed offsets back over the records that a forced recovery has lost.
+ *
+ * New records get the offsets of the lost ones, so a group that had read the lost records would skip the new ones. Many clients commit
+ * no leader epoch, and cannot detect that. So once a partition has had a forced recovery, each commit stores the partition's epoch.
+ *
+ * An offset is unchecked if it was committed before its partition's last forced recovery. OffsetFetch refuses it with a retriable error,
+ * until broker/coordinators/rewind_monitor.h has found where the surviving records end. The coordinator may be offline during any number
+ * of recoveries. Share groups need none of this, because the partition's leader truncates their state.
+ *
+ * OWNER    The coordinator's core, outside an operation unless stated otherwise.
+ */
+#pragma once
+
+#include "broker/coordinators/groups/groups.h"
+
+struct unchecked_offset {
+    struct bytes group, topic;
+    struct uuid topic_id;
+    int32_t partition;
+    int32_t forced_term; /* of the partition's last recovery */
+    int32_t last_epoch;  /* records of later leader epochs were written after the commit */
+};
+
+/* Call when a transaction commits an offset with this weir_partition_epoch. May be called inside an operation. */
+void offsets_rewind_note(struct groups *g, struct bytes topic, int32_t partition, int32_t epoch);
+/* Returns true if an offset may have become unchecked since the last offsets_list_unchecked(). */
+bool offsets_need_rewind(const struct groups *g);
+/* Lists up to `max` unchecked offsets after the first `skip`, and returns their number. The names are copied into the arena. */
+int32_t offsets_list_unchecked(struct groups *g, struct arena *arena, int32_t skip,
+                               struct unchecked_offset *out, int32_t max);
+/* Stores the offset as checked, and lowers it to `end`, the end of its last_epoch. Does nothing if the offset or the recovery has changed.
+ * Returns false if the coordinator cannot write now. */
+bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t end);

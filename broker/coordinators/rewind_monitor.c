@@ -1,0 +1,103 @@
+/* broker/coordinators/rewind_monitor.c: sends one OffsetForLeaderEpoch for each unchecked offset.
+ *
+ * A pass lists the offsets page by page. It skips those that have failed, so that an offline partition holds up no other one.
+ */
+#include "broker/coordinators/rewind_monitor.h"
+
+#include "broker/image/leaders.h"
+#include "schema/apis.h"
+
+enum { PAGE_OFFSETS = 256, ARENA_BYTES = 32 << 20, RETRY_US = 250 * US_PER_MS, CALL_US = US_PER_S };
+
+static task_step ask_next, answered;
+
+static struct rewind_monitor *monitor_of(struct task *t)
+{
+    return CONTAINER_OF(t, struct rewind_monitor, task);
+}
+
+static void list_page(struct task *t)
+{
+    struct rewind_monitor *m = monitor_of(t);
+
+    task_reset(t);
+    m->offsets = ARENA_ARRAY(t->arena, struct unchecked_offset, PAGE_OFFSETS);
+    m->at = 0;
+    m->count = m->offsets == NULL ? 0
+                                  : offsets_list_unchecked(m->groups, t->arena, m->failed,
+                                                           m->offsets, PAGE_OFFSETS);
+    if (t->arena->exhausted || (m->count == 0 && m->failed > 0)) {
+        m->failed = 0;
+        task_reset(t);
+        (void)task_retry(t, RETRY_US, list_page);
+    } else if (m->count > 0) {
+        ask_next(t);
+    } else {
+        task_deinit(t); /* frees the arena */
+        task_init(t, t->core, ARENA_BYTES);
+    }
+}
+
+static void ask_next(struct task *t)
+{
+    struct rewind_monitor *m = monitor_of(t);
+
+    for (; m->at < m->count && !t->core->stopping; m->at++, m->failed++) {
+        const struct unchecked_offset *u = &m->offsets[m->at];
+        const struct image_topic *known = image_topic_by_id(t->core->image, u->topic_id);
+        struct offset_for_leader_epoch_request_partition partition = {
+            .partition = u->partition,
+            .current_leader_epoch = known == NULL || u->partition >= known->partition_count
+                                        ? -1
+                                        : leader_of(known, u->partition).epoch,
+            .leader_epoch = u->last_epoch};
+        struct offset_for_leader_epoch_request_topic topic = {.topic = u->topic,
+                                                              .partitions = {&partition, 1}};
+        const struct offset_for_leader_epoch_request in = {.replica_id = -1, .topics = {&topic, 1}};
+
+        /* A leader from before the recovery may still have the lost records. */
+        if (partition.current_leader_epoch >= u->forced_term) {
+            task_call(t,
+                      (struct task_call){.to = task_leader(u->topic_id, u->partition),
+                                         .api = API_OFFSET_FOR_LEADER_EPOCH,
+                                         .in = &in,
+                                         .out = &m->response,
+                                         .timeout_us = CALL_US},
+                      answered);
+            return;
+        }
+    }
+    (void)task_retry(t, 0, list_page);
+}
+
+static void answered(struct task *t)
+{
+    struct rewind_monitor *m = monitor_of(t);
+    const struct offset_for_leader_epoch_response_partition *p =
+        t->err == OK && m->response.topics.len == 1 && m->response.topics.at[0].partitions.len == 1
+            ? m->response.topics.at[0].partitions.at
+            : NULL;
+
+    m->failed += p == NULL || p->error_code != KAFKA_NONE || p->end_offset < 0 ||
+                 !offsets_rewind(m->groups, &m->offsets[m->at], p->end_offset);
+    m->at++;
+    ask_next(t);
+}
+
+void rewind_monitor_init(struct rewind_monitor *m, struct core *c, struct groups *g)
+{
+    *m = (struct rewind_monitor){.groups = g};
+    task_init(&m->task, c, ARENA_BYTES);
+}
+
+void rewind_monitor_wake(struct rewind_monitor *m)
+{
+    if (m->count == 0 && !task_is_pending(&m->task)) {
+        (void)task_retry(&m->task, 0, list_page);
+    }
+}
+
+void rewind_monitor_deinit(struct rewind_monitor *m)
+{
+    task_deinit(&m->task);
+}
