@@ -1,4 +1,4 @@
-/* protocol/sqs_forward_id.h: the `weir-id` of a record that is copied to a FIFO queue: a prefix and a decimal number.
+/* protocol/sqs_forward_id.h: the `weir-id` of a record that is moved, or forwarded to a FIFO queue: a prefix and a decimal number.
  *
  * Move tasks and `weir dlq redrive` give the copy of a message the same id, so that a task recognizes the copies of both. Its prefix has
  * the id of the source topic. Any thread; no state.

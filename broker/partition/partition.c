@@ -203,6 +203,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
     maintenance_follow(c, p);
     throttle_follow(p, topic);
     partition_publish_leader(p, topic);
+    p->serves_since_us = c->now_us;
     if (p->replica.role.serving && c->peers != NULL) { /* alone: its role never changes */
         leader_updates_announce(p);
     }

@@ -6,7 +6,7 @@ import shutil
 import tempfile
 
 from all_features import FAST, AllFeatures, distinct
-from cli import retry, weir
+from cli import attempt, retry, weir
 from cluster import NODES, Cluster, create, wait_for_replicas
 from links import SMALL, catch_up, values
 from node import WEIR, Node, Tests, until
@@ -64,6 +64,16 @@ def a_rebuilt_quorum_is_rolled_back():
             retry(first.at, "produce", "pair", "-p", partition, "alone")
 
 
+def a_redrive_needs_force_if_the_broker_may_have_forgotten_an_earlier_one():
+    with Node(*SMALL, "producer.id.expiration.ms=1", binary=LAST) as node:
+        retry(node.at, "share", "create", "workers", "jobs", "--attempts", "1")
+        weir(node.at, "produce", "jobs", "bad")
+        attempt(node.at, "share", "work", "workers", "jobs", "-n", "1", "--", "false")
+        until(lambda: "upgrade the brokers" in attempt(node.at, "dlq", "redrive", "workers").stderr, "the refusal")
+        weir(node.at, "dlq", "redrive", "workers", "--force")
+        assert values(node.at, "jobs") == ["bad", "bad"]
+
+
 def its_bucket_is_restored():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         with AllFeatures(LAST) as features:
@@ -112,6 +122,7 @@ tests = Tests()
 if LAST:
     tests.test(an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished)
     tests.test(a_rebuilt_quorum_is_rolled_back)
+    tests.test(a_redrive_needs_force_if_the_broker_may_have_forgotten_an_earlier_one)
     tests.test(its_bucket_is_restored)
     tests.test(a_link_fails_over_and_goes_back, LAST, WEIR)
     tests.test(a_link_fails_over_and_goes_back, WEIR, LAST)

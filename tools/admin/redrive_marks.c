@@ -7,13 +7,16 @@
 #include "protocol/batch_copy_range.h"
 #include "protocol/record_batch.h"
 #include "schema/describe_producers.h"
+#include "tools/admin/configs.h"
+#include "tools/admin/feature_level.h"
 
-enum { ARENA_BYTES_MAX = 256 << 20, LISTS_MAX = 4096 };
+enum { ARENA_BYTES_MAX = 256 << 20, LISTS_MAX = 4096, DEFAULT_EXPIRATION_MS = 24 * 60 * 60 * 1000 };
 
 struct redrive_mark_list {
     struct redrive_mark_list *older;
     struct bytes topic;
-    int32_t partition;
+    int32_t partition, leader;
+    int64_t forgotten_ms; /* the leader may have forgotten the marks from before this time */
     bool is_denied;
     struct describe_producers_response_active_producers marks;
 };
@@ -64,7 +67,7 @@ static enum err request_marks(struct redrive_marks *m, struct redrive_mark_list 
 
     arena_reset(&m->scratch);
     TRY(client_metadata(m->cli->client, &m->scratch, &list->topic, 1, &metadata));
-    call.broker = client_leader(&metadata, list->topic, list->partition);
+    call.broker = list->leader = client_leader(&metadata, list->topic, list->partition);
     TRY(client_do(m->cli->client, &call, &m->arena));
     if (rs.topics.len != 1 || rs.topics.at[0].partitions.len != 1) {
         return fail(ERR_MALFORMED, "the response lacks the partition");
@@ -77,6 +80,26 @@ static enum err request_marks(struct redrive_marks *m, struct redrive_mark_list 
                                    *error == KAFKA_INVALID_TOPIC_EXCEPTION)) {
         *error = KAFKA_NONE;
     }
+    return OK;
+}
+
+/* An older broker keeps marks only as long as the state of any other producer. */
+static enum err find_forgotten(struct cli *c, struct redrive_mark_list *list)
+{
+    const struct configs_target broker = configs_of_broker(c, CONFIGS_BROKER, list->leader);
+    struct describe_configs_response_config setting;
+    int64_t kept_ms = 0;
+    int level = 0;
+
+    TRY(feature_level_of_broker(c, list->leader, &level));
+    if (level >= COPY_RANGE_FEATURE_LEVEL) {
+        return OK;
+    }
+    if (configs_find(c, &broker, BYTES("producer.id.expiration.ms"), &setting) != OK ||
+        bytes_to_i64(setting.value, &kept_ms) != OK || kept_ms < 0) {
+        kept_ms = DEFAULT_EXPIRATION_MS;
+    }
+    list->forgotten_ms = env_wall_ms(c->env) - kept_ms;
     return OK;
 }
 
@@ -98,6 +121,9 @@ static int load(struct redrive_marks *m, const struct redrive_query *q, struct c
         (struct redrive_mark_list){.older = m->newest, .topic = topic, .partition = q->partition};
     do {
         e = request_marks(m, list, &error);
+        if (e == OK && error == KAFKA_NONE && q->since_ms > 0 && list->leader >= 0) {
+            e = find_forgotten(m->cli, list);
+        }
     } while ((e != OK || (error != KAFKA_NONE && kafka_error_info(error)->retriable)) &&
              client_retry(m->cli->client, retry));
     CLI_TRY(cli_check(m->cli, e, "redrive"));
@@ -128,7 +154,9 @@ static bool matches(const struct redrive_query *q,
 static bool search(const struct redrive_mark_list *list, const struct redrive_query *q,
                    enum redrive_mark *out)
 {
-    *out = list->is_denied ? MARK_DENIED : MARK_ABSENT;
+    *out = list->is_denied                                       ? MARK_DENIED
+           : q->since_ms > 0 && q->since_ms < list->forgotten_ms ? MARK_UNVERIFIED
+                                                                 : MARK_ABSENT;
     for (int32_t i = 0; i < list->marks.len; i++) {
         if (matches(q, &list->marks.at[i])) {
             *out =

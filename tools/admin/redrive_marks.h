@@ -42,6 +42,8 @@ struct redrive_query {
     int32_t partition;
     struct producer_identity letter;
     enum redrive_match match;
+    /* Below feature level 5: the earliest time at which another run may have written the dead letter. Otherwise 0. */
+    int64_t since_ms;
     bool skips_cache;
     /* Set if the caller will write with this identity when no mark is found. The broker itself then handles an
      * uncommitted mark of the same variant. */
@@ -51,8 +53,8 @@ struct redrive_query {
 enum redrive_mark {
     MARK_ABSENT,
     MARK_FOUND,
-    MARK_DENIED,     /* unknown, because the user lacks a right */
-    MARK_UNVERIFIED, /* an older broker has the mark, but does not report whether it is committed */
+    MARK_DENIED, /* unknown, because the user lacks a right */
+    MARK_UNVERIFIED, /* an older broker may have forgotten the mark, or does not report whether it is committed */
 };
 
 /* If a matching mark is not committed yet, this waits until it is committed or truncated. */

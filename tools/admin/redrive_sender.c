@@ -98,6 +98,7 @@ static int find_mark(struct redrive_sender *s, const struct redrive_item *item, 
     q.partition = origin.partition;
     q.will_write = item->action == REDRIVE_SEND;
     q.skips_cache = was_tried;
+    q.since_ms = s->has_ranges ? 0 : item->letter.timestamp_ms;
     CLI_TRY(redrive_marks_find(&s->marks, q, out));
     return q.will_write && *out == MARK_DENIED
                ? CLI_OK

@@ -71,7 +71,8 @@ struct mover {
     /* The current receive. */
     struct arena scratch;
     uint64_t received_us;
-    bool has_unsettled_move; /* an unfinished move task may have copied some messages already */
+    int64_t first_received_ms; /* the earliest first receive of its messages */
+    bool has_unsettled_move;   /* an unfinished move task may have copied some messages already */
     int32_t state_epoch, count;
     struct received messages[RECEIVE_MESSAGES];
 };
@@ -142,12 +143,9 @@ static void set_state(struct received *first, int32_t count, enum message_state 
 
 /* ---- step 1: receive ---- */
 
-/* Returns the id that a move task would give the copy, or null for a standard queue. */
+/* Returns the id that a move task would give the copy. */
 static struct bytes move_id_of(struct mover *m, const struct consumed *record)
 {
-    if (!bytes_ends_with(m->job->letters->sqs_queue, BYTES(".fifo"))) {
-        return BYTES_NULL;
-    }
     const struct bytes prefix =
         forward_id_prefix(&m->scratch, m->job->letters->topic.topic_id, record->partition);
 
@@ -178,9 +176,7 @@ static enum err make_copy(struct mover *m, const struct consumed *record, int32_
     }
     headers[count++] =
         (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
-    if (id.at != NULL) {
-        headers[count++] = (struct record_header){BYTES(QUEUE_HEADER_ID), id};
-    }
+    headers[count++] = (struct record_header){BYTES(QUEUE_HEADER_ID), id};
     /* A queue that was deleted and created again may have fewer partitions. */
     *out = (struct producer_record){env_wall_ms(m->cli->env),
                                     key,
@@ -257,7 +253,9 @@ static int receive(struct mover *m)
     if (m->scratch.exhausted) {
         return cli_no_memory(m->cli);
     }
+    m->first_received_ms = INT64_MAX;
     for (int32_t i = 0; i < rs.ranges.len; i++) {
+        m->first_received_ms = MIN(m->first_received_ms, rs.ranges.at[i].first_receive_ms);
         fetched.acquired_records.at[i].first_offset = rs.ranges.at[i].first_offset;
         fetched.acquired_records.at[i].last_offset = rs.ranges.at[i].last_offset;
         fetched.acquired_records.at[i].delivery_count = (int16_t)rs.ranges.at[i].receive_count;
@@ -275,7 +273,8 @@ static int delete_if_copied(struct mover *m, struct received *r)
     const struct redrive_query q = {.topic = m->source.name,
                                     .partition = r->copy.partition,
                                     .letter = r->identity,
-                                    .match = MATCH_IN_BATCH};
+                                    .match = MATCH_IN_BATCH,
+                                    .since_ms = m->has_ranges ? 0 : m->first_received_ms};
     const struct consumed letter = {.partition = m->partition.index, .offset = r->receipt.offset};
     enum redrive_mark mark = MARK_ABSENT;
 

@@ -229,13 +229,16 @@ static enum err skip_repeat(struct plan *p, const struct forward_source *source,
     const bool has_time = !p->batch->is_move && p->source->settings.log_append_time;
     enum repeat_result result;
 
-    if (next->queue == NULL || !next->queue->fifo) {
+    if (next->queue == NULL || !(next->queue->fifo || p->batch->is_move)) {
         return OK;
     }
     const struct repeat_query query = {
         .queue = next->queue->topic_id,
+        .is_fifo = next->queue->fifo,
+        .was_reset = source->state_epoch != 0,
         .number = forward_id_number(source),
         .offset = source->place.offset,
+        .timestamp_ms = source->place.timestamp_ms,
         .move_number =
             move_id_number(source->place.offset, source->place.timestamp_ms, source->state_epoch),
         .since_ms =
@@ -252,9 +255,15 @@ static enum err skip_repeat(struct plan *p, const struct forward_source *source,
         p->is_full = true;
         p->batch->failure =
             arena_format(&p->batch->arena,
-                         "an interrupted task has already copied the message at offset %" PRId64
-                         "; delete it, or send it again with 'weir dlq redrive --force'",
+                         MOVE_ALREADY_COPIED
+                         "%" PRId64 "; delete it, or send it again with 'weir dlq redrive --force'",
                          query.offset);
+        next->queue = NULL;
+    } else if (result == REPEAT_MAY_HAVE_EXPIRED) {
+        p->is_full = true;
+        p->batch->failure = BYTES(
+            "an unfinished move is older than the destination's retention, so a repeat cannot be "
+            "ruled out; 'weir dlq redrive --force' sends the rest back");
         next->queue = NULL;
     } else if (result == REPEAT_NOT_AMONG_NEWEST && may_have_old_copy) {
         p->is_full = true;

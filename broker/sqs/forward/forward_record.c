@@ -32,14 +32,20 @@ static struct bytes last_header(const struct record *r, struct bytes key)
     return value;
 }
 
+/* Below feature level 5, an older broker may continue a FIFO task, and must give its copies the same ids. */
+static bool has_move_ids(const struct forwarding_record *r)
+{
+    return move_shares_ids(r) || move_is_standard(r);
+}
+
 struct uuid forward_id_of(const struct forwarding_record *forwarding)
 {
-    return move_shares_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
+    return has_move_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
 }
 
 int64_t forward_id_number(const struct forward_source *source)
 {
-    if (!move_shares_ids(source->forwarding)) {
+    if (!has_move_ids(source->forwarding)) {
         return source->place.offset;
     }
     return move_id_number(source->place.offset, source->place.timestamp_ms, source->state_epoch);
@@ -50,7 +56,7 @@ static void add_queue_headers(struct arena *arena, const struct forward_source *
                               const struct sqs_queue_record *queue, struct record_header *headers,
                               int32_t *count)
 {
-    if (queue->fifo) {
+    if (queue->fifo || move_is_standard(source->forwarding)) {
         const struct bytes prefix =
             forward_id_prefix(arena, forward_id_of(source->forwarding), source->place.partition);
 

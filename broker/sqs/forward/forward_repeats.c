@@ -1,4 +1,4 @@
-/* broker/sqs/forward/forward_repeats.c: reads a queue's first partition, as this node, from a timestamp to its end.
+/* broker/sqs/forward/forward_repeats.c: reads a partition of a queue, as this node, from a timestamp to its end.
  *
  * A subscription has one fetch in progress at a time, so the records that can come again are among the last that it wrote. A move task
  * must remember far more ids: a consumer may hide a copied message in the source while any number of later ones are moved.
@@ -14,6 +14,7 @@
 #include "broker/sqs/forward/forward_batch.h"
 #include "broker/sqs/forward/forward_record.h"
 #include "broker/sqs/forward/move_change.h"
+#include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
 #include "schema/apis.h"
 
@@ -35,10 +36,14 @@ enum {
 
 struct searched_queue {
     struct uuid topic_id;
+    int32_t partition;
     int64_t next_offset;
     int64_t since_ms;      /* for a move task: the time from which the log was read */
     int64_t searched_ms;   /* when the last search began */
     ARRAY_OF(int64_t) ids; /* the numbers of the ids that were found; inverted for old_tasks() */
+    int64_t expired_ms;    /* retention may have deleted older records before the first search */
+    int64_t
+        redriven_ms; /* the time of the newest last batch of a redrive before expired_ms, or 0 */
     int32_t block_ids;
     bool has_dropped_ids;
     bool is_current; /* the search has reached the end, and nothing has failed since */
@@ -133,11 +138,11 @@ void forward_repeats_invalidate(struct forward_repeats *r)
     }
 }
 
-static enum err select_queue(struct forward_repeats *r, struct uuid topic_id)
+static enum err select_queue(struct forward_repeats *r, struct uuid topic_id, int32_t partition)
 {
     for (int32_t i = 0; i < r->queues.len; i++) {
         r->wanted = &r->queues.at[i];
-        if (uuid_equal(r->wanted->topic_id, topic_id)) {
+        if (uuid_equal(r->wanted->topic_id, topic_id) && r->wanted->partition == partition) {
             return OK;
         }
     }
@@ -145,14 +150,18 @@ static enum err select_queue(struct forward_repeats *r, struct uuid topic_id)
     if (r->wanted == NULL) {
         return fail(ERR_NOMEM, "out of memory for the search of a queue");
     }
+    const int64_t retention_ms = image_topic_by_id(r->core->image, topic_id)->settings.retention_ms;
+
+    r->wanted->expired_ms = retention_ms < 0 ? 0 : r->core->wall_ms - retention_ms;
     r->wanted->topic_id = topic_id;
+    r->wanted->partition = partition;
     r->wanted->since_ms = INT64_MAX;
     r->wanted->ids.max = r->is_for_move ? MOVE_IDS_MAX : SUBSCRIPTION_IDS_MAX;
     r->wanted->block_ids = r->is_for_move ? MOVE_BLOCK_IDS : SUBSCRIPTION_BLOCK_IDS;
     return OK;
 }
 
-/* Lists the source's other move tasks that were interrupted and have ids of their own, as below feature level 5. Returns their number. */
+/* Lists the source's other move tasks that may have left a copy and have ids of their own, as below feature level 5. Returns their number. */
 static int32_t old_tasks(const struct forward_repeats *r,
                          const struct forwarding_record *out[MOVE_TASKS_KEPT])
 {
@@ -161,7 +170,8 @@ static int32_t old_tasks(const struct forward_repeats *r,
     for (int32_t i = 0; r->is_for_move && i < MOVE_TASKS_KEPT; i++) {
         const struct forwarding_record *task = image_forwarding_at(r->core->image, r->topic_id, i);
 
-        if (task != NULL && !move_shares_ids(task) && task->state != MOVE_COMPLETED &&
+        if (task != NULL && !move_shares_ids(task) &&
+            (task->state != MOVE_COMPLETED || r->has_leftovers) &&
             !uuid_equal(task->id, r->forwarding_id)) {
             out[count++] = task;
         }
@@ -179,8 +189,26 @@ static void extend_back(struct searched_queue *q, int64_t since_ms, int64_t now_
     }
 }
 
-enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query query,
-                               enum repeat_result *out)
+/* Returns true if a redrive or an unfinished task may have copied the record so long ago that the search could not find the copy. */
+static bool may_have_expired(const struct forward_repeats *r, const struct repeat_query *query)
+{
+    const struct forwarding_record *task;
+
+    for (int32_t i = 0; (task = image_forwarding_at(r->core->image, r->topic_id, i)) != NULL; i++) {
+        const int64_t end = move_progress_of(task, r->partition).end_offset;
+        const bool is_unfinished = move_shares_ids(task) ? task->created_ms >= query->since_ms
+                                                         : task->state != MOVE_COMPLETED;
+
+        if (is_unfinished && forwarding_since_ms(task) < r->wanted->expired_ms &&
+            query->timestamp_ms < r->wanted->expired_ms && (end < 0 || query->offset < end)) {
+            return true;
+        }
+    }
+    return query->received_ms > 0 && query->received_ms - CLOCK_SKEW_MS <= r->wanted->redriven_ms;
+}
+
+static enum err check_partition(struct forward_repeats *r, struct repeat_query query,
+                                int32_t partition, enum repeat_result *out)
 {
     const int64_t now_ms = r->core->wall_ms;
     const bool may_be_redriven = r->is_for_move && query.received_ms > 0;
@@ -191,11 +219,10 @@ enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query qu
     for (int32_t i = 0; i < task_count; i++) {
         since_ms = MIN(since_ms, tasks[i]->created_ms);
     }
-    *out = REPEAT_ABSENT;
-    if (since_ms > now_ms - RECENT_MS && task_count == 0) {
+    if (query.is_fifo && since_ms > now_ms - RECENT_MS && task_count == 0) {
         return OK;
     }
-    TRY(select_queue(r, query.queue));
+    TRY(select_queue(r, query.queue, partition));
     struct searched_queue *q = r->wanted;
 
     if (r->is_for_move) {
@@ -214,8 +241,45 @@ enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query qu
         *out = REPEAT_FOUND;
     } else if (task_count > 0 && has_id(q, ~query.offset)) {
         *out = REPEAT_SAME_OFFSET;
+    } else if (r->is_for_move && may_have_expired(r, &query)) {
+        *out = REPEAT_MAY_HAVE_EXPIRED;
     } else if (q->has_dropped_ids) {
         *out = REPEAT_NOT_AMONG_NEWEST;
+    }
+    return OK;
+}
+
+/* An older broker completes an interrupted task although a consumer hides a message that the task has copied. */
+static void note_leftover(struct forward_repeats *r, int64_t offset)
+{
+    const struct forwarding_record *task;
+
+    for (int32_t i = 0;
+         !r->has_leftovers && (task = image_forwarding_at(r->core->image, r->topic_id, i)) != NULL;
+         i++) {
+        r->has_leftovers = task->state == MOVE_COMPLETED && !move_shares_ids(task) &&
+                           offset < move_progress_of(task, r->partition).end_offset;
+        for (int32_t k = 0; r->has_leftovers && k < r->queues.len; k++) {
+            r->queues.at[k].since_ms = INT64_MAX; /* makes extend_back() start the search again */
+        }
+    }
+}
+
+/* A forwarder writes records with ids to the first partition. A redrive returns a message to the partition that it came from. */
+enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query query,
+                               enum repeat_result *out)
+{
+    const int32_t partitions = r->is_for_move && query.received_ms > 0
+                                   ? image_topic_by_id(r->core->image, query.queue)->partition_count
+                                   : 1;
+
+    if (r->is_for_move && query.is_fifo && !query.was_reset) {
+        note_leftover(r, query.offset);
+    }
+    *out = REPEAT_ABSENT;
+    for (int32_t i = 0; i < partitions && *out != REPEAT_FOUND; i++) {
+        TRY(check_partition(r, query, i, out));
+        query.is_fifo = false; /* a partition does not drop the repeats of another one */
     }
     return OK;
 }
@@ -359,6 +423,7 @@ static void fetch(struct forward_repeats *r)
     arena_reset(&r->arena);
     topic.partitions = fetch_request_partitions_new(&r->arena, 1);
     if (topic.partitions.len == 1) { /* otherwise the call fails, as its arena is exhausted */
+        topic.partitions.at[0].partition = r->wanted->partition;
         topic.partitions.at[0].fetch_offset = r->wanted->next_offset;
         topic.partitions.at[0].partition_max_bytes = FETCH_BYTES;
     }
@@ -385,21 +450,72 @@ static void start_found(struct routed_call *call, enum kafka_error error)
     }
 }
 
+static void find_start(struct forward_repeats *r)
+{
+    r->call.out = &r->listed;
+    r->call.done = start_found;
+    offset_lookup_start(sqs_router_of(r->core), &r->call, r->since_ms);
+}
+
+static enum kafka_error error_of_description(const struct routed_call *call)
+{
+    const struct describe_producers_response *out = call->out;
+
+    return out->topics.len == 1 && out->topics.at[0].partitions.len == 1
+               ? out->topics.at[0].partitions.at[0].error_code
+               : KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+static void redrives_found(struct routed_call *call, enum kafka_error error)
+{
+    struct forward_repeats *r = CONTAINER_OF(call, struct forward_repeats, call);
+    struct searched_queue *q = r->wanted;
+
+    if (error != KAFKA_NONE) {
+        finish(r, error);
+        return;
+    }
+    const struct describe_producers_response_active_producers all =
+        r->described.topics.at[0].partitions.at[0].active_producers;
+
+    for (int32_t i = 0; i < all.len; i++) {
+        if (all.at[i].producer_id >= COPY_RANGE_PRODUCER_MIN &&
+            all.at[i].last_timestamp < q->expired_ms) {
+            q->redriven_ms = MAX(q->redriven_ms, all.at[i].last_timestamp);
+        }
+    }
+    find_start(r);
+}
+
+/* The state of a redrive's producer outlives its records. */
+static void find_redrives(struct forward_repeats *r)
+{
+    struct describe_producers_request_topic topic = {
+        .name = image_topic_by_id(r->core->image, r->call.topic_id)->name,
+        .partition_indexes = {&r->call.partition, 1}};
+    const struct describe_producers_request in = {.topics = {&topic, 1}, .weir_only_derived = true};
+
+    r->call.api = API_DESCRIBE_PRODUCERS;
+    r->call.out = &r->described;
+    r->call.error_of = error_of_description;
+    r->call.done = redrives_found;
+    routed_call_start(sqs_router_of(r->core), &r->call, &in);
+}
+
 void forward_repeats_search(struct forward_repeats *r)
 {
-    struct sqs_router *router = sqs_router_of(r->core);
-
     ASSERT(r->needs_search);
     r->needs_search = false;
     r->end = INT64_MAX;
     r->call = (struct routed_call){.topic_id = r->wanted->topic_id,
-                                   .out = &r->listed,
+                                   .partition = r->wanted->partition,
                                    .arena = &r->arena,
-                                   .until_us = r->core->now_us + CALL_US,
-                                   .done = start_found};
-    if (router == NULL) {
+                                   .until_us = r->core->now_us + CALL_US};
+    if (sqs_router_of(r->core) == NULL) {
         finish(r, KAFKA_STORAGE_ERROR);
+    } else if (r->is_for_move && r->since_ms < r->wanted->expired_ms) {
+        find_redrives(r);
     } else {
-        offset_lookup_start(router, &r->call, r->since_ms);
+        find_start(r);
     }
 }

@@ -1,8 +1,9 @@
-/* broker/sqs/forward/forward_repeats.h: finds the records that a forwarder has already written to a FIFO queue.
+/* broker/sqs/forward/forward_repeats.h: finds the records that a forwarder has already written to a queue.
  *
- * After a failover or a failed request, a forwarder gets records again that its queue may have. The queue drops such a repeat only within
+ * After a failover or a failed request, a forwarder gets records again that its queue may have. A FIFO queue drops such a repeat only within
  * five minutes. So before the forwarder writes an older record, it reads the queue's log from the earliest time at which it could have
  * written that record, and collects its own `weir-id` values. Nothing is stored, and a forwarder that keeps up reads nothing.
+ * A standard queue drops no repeats, so a move task always reads it. A subscription never does.
  *
  * OWNER    The core of the source partition.
  */
@@ -11,6 +12,7 @@
 #include "base/array.h"
 #include "broker/sqs/route/offset_lookup.h"
 #include "protocol/batch_builder.h"
+#include "schema/describe_producers.h"
 #include "schema/fetch.h"
 
 struct searched_queue;
@@ -29,9 +31,11 @@ struct forward_repeats {
     /* Private to forward_repeats.c. */
     ARRAY_OF(struct searched_queue) queues;
     struct searched_queue *wanted; /* the queue to search */
+    bool has_leftovers; /* a completed task from below feature level 5 has left a message behind */
     int64_t since_ms, end;
     struct arena arena;
     struct routed_call call;
+    struct describe_producers_response described;
     struct list_offsets_response listed;
     struct fetch_response fetched;
 };
@@ -45,9 +49,11 @@ void forward_repeats_deinit(struct forward_repeats *r);
 void forward_repeats_invalidate(struct forward_repeats *r);
 
 struct repeat_query {
-    struct uuid queue;           /* the queue's topic id */
-    int64_t number;              /* forward_id_number() */
-    int64_t offset, move_number; /* only for a move task; see move_id_number() */
+    struct uuid queue; /* the queue's topic id */
+    bool is_fifo;
+    bool was_reset; /* the source's group was reset, so it may deliver a moved message again */
+    int64_t number; /* forward_id_number() */
+    int64_t offset, timestamp_ms, move_number; /* only for a move task; see move_id_number() */
     int64_t since_ms;    /* no forwarder wrote this record or a later one before this time */
     int64_t received_ms; /* when the record was first received, possibly by a redrive; 0: never */
 };
@@ -58,6 +64,7 @@ enum repeat_result {
     /* A task from below feature level 5 has copied this offset. Its id does not tell a repeat from a replay or a reused offset. */
     REPEAT_SAME_OFFSET,
     REPEAT_NOT_AMONG_NEWEST, /* the search found too many ids, and dropped the oldest */
+    REPEAT_MAY_HAVE_EXPIRED, /* the queue's retention may have deleted the copy of an interrupted move */
 };
 
 /* Looks for the record in a queue. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM. */

@@ -220,6 +220,11 @@ static void start(struct forwarder *f, const struct partition *p, const struct f
     }
 }
 
+static int64_t leader_since_ms(const struct partition *p)
+{
+    return p->core->wall_ms - (int64_t)((p->core->now_us - p->serves_since_us) / US_PER_MS);
+}
+
 static void started(struct task *t)
 {
     struct forwarder *f = forwarder_in(t, FORWARDER_STARTING);
@@ -234,6 +239,8 @@ static void started(struct task *t)
         if (f->kind == FORWARDING_MOVE_TASK) {
             f->move.copied_end = partition_high_watermark(p);
             f->move.progress = move_progress_of(r, f->partition);
+            f->move.was_interrupted |=
+                f->move.progress.end_offset >= 0 || leader_since_ms(p) > r->created_ms;
         }
         if (f->kind == FORWARDING_MOVE_TASK && f->move.progress.end_offset < 0) {
             f->move.progress.end_offset = partition_high_watermark(p);
@@ -309,6 +316,7 @@ static void fetched(struct task *t)
     if (error != KAFKA_NONE) {
         /* The failed call may have left records locked. Later records must not overtake them. */
         f->needs_release = true;
+        f->move.was_interrupted = true;
         forward_repeats_invalidate(&f->repeats);
         forwarder_group_failed(f, error);
     } else if (part->request.acquire && f->kind == FORWARDING_MOVE_TASK) {
@@ -374,7 +382,7 @@ static void searched(struct task *t)
     if (f->repeats.error == KAFKA_NONE) {
         claim_budget(f);
     } else {
-        forwarder_back_off(f, BYTES("its FIFO queue cannot be read to rule out a repeat"), false);
+        forwarder_back_off(f, BYTES("its queue cannot be read to rule out a repeat"), false);
         release_records(f);
     }
 }
@@ -430,6 +438,7 @@ static void written(struct task *t)
         note_moved(f, active_record(f));
     }
     if (b->error != KAFKA_NONE) {
+        f->move.was_interrupted = true;
         forward_repeats_invalidate(&f->repeats);
         forwarder_back_off(f, b->problem, b->error == KAFKA_TOPIC_AUTHORIZATION_FAILED);
     } else {
@@ -465,6 +474,13 @@ static void counted(struct task *t)
         f->move.progress.is_settled =
             r != NULL && move_shares_ids(r) && s->start_offset >= f->move.copied_end;
         f->move.progress.is_done = f->move.is_unsaved = true;
+        /* Below feature level 5, only a task's failure tells later moves to look for its copies. */
+        if (r != NULL && !move_shares_ids(r) && f->move.was_interrupted &&
+            s->start_offset < f->move.copied_end) {
+            task_fail(t,
+                      "the task was interrupted, and may have copied a message that is now hidden; "
+                      "start another task later");
+        }
     }
     decide(f);
 }
@@ -514,8 +530,21 @@ static void reported(struct task *t)
 
 /* ---- 5. ending ---- */
 
+/* A task that was never interrupted has removed every message that it copied, even if it was cancelled or left hidden messages behind. */
+static void settle_if_uninterrupted(struct forwarder *f)
+{
+    const struct forwarding_record *r = image_forwarding(f->pool->core->image, f->topic_id, f->id);
+
+    if (r != NULL && move_is_standard(r) && move_shares_ids(r) &&
+        forwarding_since_ms(r) == r->created_ms && f->is_started && !f->move.was_interrupted &&
+        !f->move.progress.is_settled) {
+        f->move.progress.is_settled = f->move.is_unsaved = true;
+    }
+}
+
 static void retire(struct forwarder *f)
 {
+    settle_if_uninterrupted(f);
     if (f->kind == FORWARDING_SUBSCRIPTION && !f->is_state_deleted) {
         catch_up(f, delete_state);
     } else if (f->kind == FORWARDING_MOVE_TASK && f->needs_release && !f->move.has_released) {

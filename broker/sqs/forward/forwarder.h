@@ -48,7 +48,7 @@ enum forwarder_state {
     FORWARDER_STARTING,  /* the commit of the group's start offset */
     FORWARDER_FETCHING,  /* the share group, which acknowledges and acquires records */
     FORWARDER_QUEUED,    /* a share of the core's budget for writes */
-    FORWARDER_SEARCHING, /* a search of a FIFO queue for records that it has already */
+    FORWARDER_SEARCHING, /* a search of a queue for records that it has already */
     FORWARDER_SYNCING,   /* waits for current metadata */
     FORWARDER_WRITING,   /* the commit of the records in their queues */
     FORWARDER_COUNTING,  /* the number of messages that a move task has left */
@@ -60,6 +60,7 @@ enum forwarder_state {
 struct forward_move {
     struct move_progress progress;
     int64_t copied_end;   /* no task has copied a message at or above this offset */
+    bool was_interrupted; /* this task may have copied a message without removing it */
     bool has_released;    /* the locks were released once after the task ended */
     bool is_unsaved;      /* the controller lacks this progress */
     uint64_t reported_us; /* when the last report was sent; 0: never */

@@ -67,6 +67,11 @@ struct name_values move_progress_put(struct arena *arena, const struct forwardin
                      progress.is_done, progress.is_settled ? " 1" : ""));
 }
 
+bool move_is_standard(const struct forwarding_record *r)
+{
+    return r->kind == FORWARDING_MOVE_TASK && !bytes_ends_with(r->group, BYTES(".fifo"));
+}
+
 bool move_shares_ids(const struct forwarding_record *r)
 {
     return r->kind == FORWARDING_MOVE_TASK &&

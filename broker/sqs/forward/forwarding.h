@@ -18,9 +18,11 @@
 
 #define MOVE_RATE    "rate" /* MaxNumberOfMessagesPerSecond */
 #define MOVE_FAILURE "failure"
-/* For a FIFO queue, from feature level 5 on: the start time in ms of the oldest task that may have copied a message without removing
+/* From feature level 5 on: the start time in ms of the oldest task that may have copied a message without removing
  * it from the source. */
 #define MOVE_SINCE "since"
+/* The beginning of the MOVE_FAILURE of a task that has stopped to avoid a repeat. */
+#define MOVE_ALREADY_COPIED "an interrupted task has already copied the message at offset "
 
 enum { FORWARD_REASON_BYTES = 512 };
 
@@ -49,6 +51,8 @@ struct move_progress move_progress_of(const struct forwarding_record *task, int3
 /* Returns the task's attributes with this progress. */
 struct name_values move_progress_put(struct arena *arena, const struct forwarding_record *task,
                                      int32_t partition, struct move_progress progress);
+/* Returns true for a move task between standard queues. */
+bool move_is_standard(const struct forwarding_record *r);
 /* Returns true for a move task with MOVE_SINCE, which recognizes the copies of earlier tasks. */
 bool move_shares_ids(const struct forwarding_record *r);
 /* The earliest time at which a record that is still in the source may have been forwarded. */

@@ -70,6 +70,20 @@ static bool check_destination(struct forwarding_change *c, const struct image *i
                              "standard queues.");
 }
 
+/* Returns true if the task has only failed at another task's copy. Repeating such a task must not push that other task out of the list. */
+static bool has_only_found_a_copy(const struct forwarding_record *task)
+{
+    return task->moved == 0 &&
+           bytes_starts_with(name_values_get(NAME_VALUES(task->attributes), MOVE_FAILURE),
+                             BYTES(MOVE_ALREADY_COPIED));
+}
+
+static bool is_removed_before(const struct forwarding_record *a, const struct forwarding_record *b)
+{
+    return has_only_found_a_copy(a) != has_only_found_a_copy(b) ? has_only_found_a_copy(a)
+                                                                : a->created_ms < b->created_ms;
+}
+
 /* Writes the task, and removes the oldest one if the queue has too many. Times are kept distinct, because they order the tasks. */
 static bool add_task(struct metadata *m, struct forwarding_change *c,
                      struct forwarding_record *task)
@@ -84,7 +98,7 @@ static bool add_task(struct metadata *m, struct forwarding_change *c,
                                      "There is already a task running. Only one active task is "
                                      "allowed for a source queue arn at a given time.");
         }
-        oldest = oldest == NULL || other->created_ms < oldest->created_ms ? other : oldest;
+        oldest = oldest == NULL || is_removed_before(other, oldest) ? other : oldest;
         task->created_ms = MAX(task->created_ms, other->created_ms + 1);
     }
     if (!put(m, c, task)) {
@@ -136,7 +150,7 @@ bool move_is_unsettled(const struct image *image, struct uuid source)
 
     for (int32_t i = 0; (task = image_forwarding_at(image, source, i)) != NULL; i++) {
         if (task->state != MOVE_COMPLETED) {
-            return bytes_ends_with(task->group, BYTES(".fifo"));
+            return true;
         }
     }
     return false;
@@ -170,7 +184,7 @@ static bool start(struct metadata *m, struct forwarding_change *c)
         name_values_with(c->rq->arena, (struct name_values){0}, BYTES(MOVE_RATE),
                          arena_format(c->rq->arena, "%" PRId32, in->rate));
 
-    if (source->fifo && image_allows(image, FEATURE_LEVEL_5)) {
+    if (image_allows(image, FEATURE_LEVEL_5)) {
         const int64_t since_ms = unsettled_since_ms(image, source->topic_id);
 
         attributes = name_values_with(

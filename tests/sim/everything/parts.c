@@ -11,7 +11,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
     restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
     new_disks_part, histories_part, replicas_part, health_part, restore_part, redrive_part,
-    spills_part, memory_part;
+    spills_part, memory_part, moves_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -51,6 +51,7 @@ const struct part_row part_rows[] = {
     {.name = "redrive",        .percent = 20,  .part = &redrive_part, .excludes = "level_0,clock_jumps"},
     {.name = "sqs",            .percent = 25,  .part = &sqs_part, .excludes = "level_0,clock_jumps"},
     {.name = "sns",            .percent = 20,  .part = &sns_part, .excludes = "level_0,clock_jumps"},
+    {.name = "moves",          .percent = 12,  .part = &moves_part, .excludes = "level_0,clock_jumps"},
     {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},
     {.name = "quotas",         .percent = 25,  .part = &quotas_part, .excludes = "level_0"},
     {.name = "telemetry",      .percent = 15,  .part = &telemetry_part, .excludes = "level_0"},

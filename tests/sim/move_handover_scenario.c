@@ -1,0 +1,215 @@
+/* tests/sim/move_handover_scenario.c: one way of moving SQS dead letters is interrupted after its write, and another way finishes.
+ *
+ * Odd seeds use FIFO queues, and every other pair of seeds runs at feature level 4.
+ */
+#include "tests/sim/operator/shell.h"
+#include "tests/sim/sqs_caller.h"
+#include "tests/sim/sqs_clients.h"
+
+#define ARN "arn:aws:sqs:us-east-1:000000000000:"
+
+enum { LETTERS = 3, SETTLE_MS = 8000, HIDDEN_MS = 6 * 60 * 1000, SCRATCH_BYTES = 64 << 20 };
+
+struct handover {
+    struct estate e;
+    struct sqs_caller *sqs;
+    const char *host, *queue, *dead;
+    bool is_fifo, is_level_4;
+};
+
+static const struct json_node *call(struct handover *h, const char *action, const char *json)
+{
+    const struct json_node *response = sqs_caller_try(h->sqs, h->host, action, json);
+
+    SCENARIO_CHECK(response != NULL, "%s %s fails", action, json);
+    return response;
+}
+
+#define CALL(h, action, ...) call(h, action, estate_text(&(h)->e, __VA_ARGS__))
+
+static void make_dead_letters(struct handover *h)
+{
+    const char *kind =
+        h->is_fifo ? "'FifoQueue':'true','ContentBasedDeduplication':'true'" : "'DelaySeconds':'0'";
+
+    CALL(h, "CreateQueue", "{'QueueName':'%s','Attributes':{%s}}", h->dead, kind);
+    CALL(h, "CreateQueue",
+         "{'QueueName':'%s','Attributes':{%s,'RedrivePolicy':"
+         "'{\\'maxReceiveCount\\':1,\\'deadLetterTargetArn\\':\\'" ARN "%s\\'}'}}",
+         h->queue, kind, h->dead);
+    if (!h->is_fifo) {
+        (void)shell_until(&h->e, h->e.primary, "topic add-partitions q 2");
+    }
+    for (int i = 0; i < LETTERS; i++) {
+        CALL(h, "SendMessage", "{'QueueUrl':'%s','MessageBody':'%d','MessageGroupId':'%d'}",
+             h->queue, i, i);
+    }
+    for (int i = 0; i < 2 * LETTERS; i++) {
+        CALL(h, "ReceiveMessage", "{'QueueUrl':'%s','VisibilityTimeout':0}", h->queue);
+    }
+    estate_sleep(&h->e, SETTLE_MS);
+}
+
+static void begin(struct handover *h, struct scenario_run *run)
+{
+    const struct sim_profile calm = sim_profile_calm();
+    static const char *const settings[] = {"offsets.topic.num.partitions", "1",
+                                           "share.coordinator.state.topic.num.partitions", "1",
+                                           NULL};
+
+    sim_profile_set(run->sim, &calm);
+    *h = (struct handover){.e = {.run = run,
+                                 .sim = run->sim,
+                                 .desk = sim_node_add(run->sim, "10.0.6.1"),
+                                 .bucket = bucket_new(run->sim)},
+                           .sqs = sqs_caller_new(run->sim, "10.0.9.26", run->arena),
+                           .is_fifo = run->seed % 2,
+                           .is_level_4 = run->seed / 2 % 2};
+    arena_init(&h->e.scratch, SCRATCH_BYTES);
+    struct site *s = site_new(run, &(struct site_options){.count = 1,
+                                                          .settings = settings,
+                                                          .bucket = h->e.bucket,
+                                                          .scratch = &h->e.scratch});
+
+    h->e.primary = s;
+    h->host = s->stage.voters[0].at.host;
+    h->queue = h->is_fifo ? "q.fifo" : "q";
+    h->dead = h->is_fifo ? "dead.fifo" : "dead";
+    sqs_clients_configure(&s->stage, 0);
+    cluster_stage_configure(&s->stage, 0, "weir.feature.level.max", h->is_level_4 ? "4" : "-1");
+    site_power_on(s, SITE_ALL);
+    shell_await_health(&h->e, s);
+    make_dead_letters(h);
+}
+
+static int64_t copy_count(const struct handover *h)
+{
+    int64_t count = -LETTERS;
+
+    for (int32_t i = 0; i < (h->is_fifo ? 1 : 2); i++) {
+        count += replica_promised(&script_replica(h->e.primary->client, 0, h->queue, i)->replica);
+    }
+    return count;
+}
+
+static void end(struct handover *h, int64_t copies)
+{
+    estate_sleep(&h->e, SETTLE_MS);
+    SCENARIO_CHECK(copy_count(h) == copies, "the queue has %" PRId64 " copies", copy_count(h));
+    sqs_caller_free(h->sqs);
+    site_free(h->e.primary);
+    bucket_free(h->e.bucket);
+    arena_deinit(&h->e.scratch);
+}
+
+static struct bytes start_task(struct handover *h)
+{
+    return json_tree_string(
+        json_tree_find(CALL(h, "StartMessageMoveTask",
+                            "{'SourceArn':'" ARN "%s','MaxNumberOfMessagesPerSecond':1}", h->dead),
+                       BYTES("TaskHandle")));
+}
+
+static int redrive(struct handover *h)
+{
+    return shell_try(&h->e, h->e.primary, estate_text(&h->e, "dlq redrive sqs.%s", h->queue))
+        .status;
+}
+
+static void cut_off_after_write(void *handover, uint32_t request)
+{
+    struct handover *h = handover;
+
+    (void)request;
+    if (copy_count(h) > (int64_t)(h->e.run->seed / 4 % 2)) {
+        sim_net_cut_both(h->e.desk, h->e.primary->stage.brokers[0].machine);
+    }
+}
+
+static void interrupt_redrive(struct handover *h)
+{
+    const struct command how = {.machine = h->e.desk,
+                                .arena = h->e.run->arena,
+                                .on_request = cut_off_after_write,
+                                .context = h};
+
+    SCENARIO_CHECK(command_run(&how, "dlq redrive sqs.%s -b %s", h->queue, h->host).status != 0 &&
+                       copy_count(h) > 0,
+                   "the redrive was not interrupted");
+    estate_sleep(&h->e, HIDDEN_MS);
+    sim_net_heal_all(h->e.sim);
+}
+
+SCENARIO(move_handover_from_an_interrupted_redrive_to_a_task, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    interrupt_redrive(&h);
+    (void)start_task(&h);
+    end(&h, LETTERS);
+}
+
+SCENARIO(move_handover_is_refused_after_the_retention_of_the_copy, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    CALL(&h, "SetQueueAttributes", "{'QueueUrl':'%s','Attributes':{'MessageRetentionPeriod':'60'}}",
+         h.queue);
+    interrupt_redrive(&h);
+    estate_sleep(&h.e, 2 * HIDDEN_MS);
+    const int64_t copies = copy_count(&h);
+
+    (void)start_task(&h);
+    estate_sleep(&h.e, SETTLE_MS);
+    SCENARIO_CHECK(copy_count(&h) == copies, "the task is not refused");
+    (void)shell_until(&h.e, h.e.primary, estate_text(&h.e, "dlq redrive sqs.%s --force", h.queue));
+    end(&h, LETTERS);
+}
+
+static bool has_two_copies(void *handover)
+{
+    return copy_count(handover) == 2;
+}
+
+/* The task resumes while a consumer hides its remaining messages. */
+SCENARIO(move_handover_from_an_interrupted_task_to_a_redrive, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    (void)start_task(&h);
+    SCENARIO_CHECK(sim_run_until(run->sim, has_two_copies, &h, PATIENCE_US), "nothing is moved");
+    site_power_off(h.e.primary, 0);
+    estate_sleep(&h.e, HIDDEN_MS);
+    site_power_on(h.e.primary, 0);
+    for (int i = 0;
+         sqs_caller_try(
+             h.sqs, h.host, "ReceiveMessage",
+             estate_text(&h.e, "{'QueueUrl':'%s','VisibilityTimeout':300,'MaxNumberOfMessages':10}",
+                         h.dead)) == NULL;
+         i++) {
+        SCENARIO_CHECK(i < SETTLE_MS, "the node does not start");
+        estate_sleep(&h.e, 1);
+    }
+    estate_sleep(&h.e, HIDDEN_MS);
+    SCENARIO_CHECK(redrive(&h) == 1, "the redrive is not refused");
+    (void)start_task(&h);
+    end(&h, h.is_fifo && h.is_level_4 ? 2 : LETTERS); /* such a task fails at the copied message */
+}
+
+SCENARIO(move_handover_from_a_cancelled_task_to_a_redrive, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    const struct bytes handle = start_task(&h);
+
+    SCENARIO_CHECK(sim_run_until(run->sim, has_two_copies, &h, PATIENCE_US), "nothing is moved");
+    CALL(&h, "CancelMessageMoveTask", "{'TaskHandle':'%.*s'}", BYTES_ARG(handle));
+    estate_sleep(&h.e, SETTLE_MS);
+    SCENARIO_CHECK(redrive(&h) == (h.is_fifo || h.is_level_4), "the redrive has the wrong status");
+    (void)start_task(&h);
+    end(&h, LETTERS);
+}
