@@ -70,6 +70,7 @@ static void describe(struct quorum_rebuild *r, const struct metadata_survey *sur
                                            .committed_offset = survey->committed_offset,
                                            .topic_count = image_topic_count(image),
                                            .partition_count = image_partition_count(image),
+                                           .is_upgrading = !image_allows(image, FEATURE_LEVEL_5),
                                            .is_broker_only = own != NULL && own->never_controls};
     for (int i = 0; i < count; i++) {
         if (members[i].voter) {

@@ -24,7 +24,8 @@ struct quorum_rebuild_plan {
     int32_t topic_count;
     int64_t partition_count;
     int64_t partitions_elsewhere; /* number of partitions that have no replica on this node */
-    bool is_broker_only;          /* the node last registered without the controller role */
+    bool is_upgrading;   /* the feature level is below 5, so some nodes may run an older version */
+    bool is_broker_only; /* the node last registered without the controller role */
 };
 
 /* Locks the directory and reads its metadata. Returns:

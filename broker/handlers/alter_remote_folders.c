@@ -8,6 +8,7 @@
 
 #include "broker/image/remote_folders.h"
 #include "broker/metadata/id_skip.h"
+#include "broker/tiering/store_access.h"
 
 struct alteration {
     struct metadata_change change;
@@ -67,6 +68,8 @@ static void decide(struct metadata *m, struct metadata_change *change)
         int32_t term = MAX(all.reclaim_term, in->reclaim_term);
 
         reclaim(m, in, MIN(term, INT32_MAX - 1) + 1);
+        metadata_put_config(m, RESOURCE_BROKER, BYTES(""),
+                            &(struct image_config){.key = BYTES(REMOTE_COPY_SETTING)});
     }
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "broker/controller/registration.h"
+#include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
 #include "broker/image/schema_store.h"
 #include "broker/peers/peer_history.h"
@@ -98,6 +99,15 @@ static void finish(struct store_claim *claim)
     }
     claim->step = CLAIM_IDLE;
     claim->done(&claim->store.task);
+}
+
+static bool is_marked_as_copy(const struct task *t)
+{
+    const struct bytes name = own_config(config_view_of(t->core->config, t->core->image).cluster,
+                                         BYTES(REMOTE_COPY_SETTING));
+
+    return name.len > 0 &&
+           (bytes_equal(name, cluster_own_name(t->core->image, t->arena)) || t->arena->exhausted);
 }
 
 static bool is_own(const struct store_claim *claim)
@@ -223,7 +233,7 @@ static void fail_to_read(struct store_claim *claim)
 
 /* ---- the steps ---- */
 
-static task_step heartbeat_read, folders_listed, broker_answered, recorded, schemas_added;
+static task_step heartbeat_read, folders_listed, broker_answered, recorded, marked, schemas_added;
 static void decide(struct store_claim *claim);
 static void ask_broker(struct store_claim *claim);
 static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders);
@@ -296,7 +306,12 @@ static void decide(struct store_claim *claim)
     struct remote_folders_summary folders = remote_folders_summarize(claim->store.task.core->image);
 
     claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
-    if (is_own(claim)) {
+    if (is_marked_as_copy(&claim->store.task)) {
+        claim->holds = false;
+        claim->watch = (struct claim_watch){0};
+        set_access(claim, STORE_USED_BY_OTHER);
+        finish(claim);
+    } else if (is_own(claim)) {
         accept_own(claim, &folders);
     } else if (!claim->exists || outranks(claim, &folders)) {
         claim->may_write = true;
@@ -417,6 +432,31 @@ static void watch_foreign(struct store_claim *claim)
     }
 }
 
+static void mark_as_copy(struct store_claim *claim)
+{
+    struct task *t = &claim->store.task;
+    struct incremental_alter_configs_request_config setting = {
+        .name = BYTES(REMOTE_COPY_SETTING), .value = cluster_own_name(t->core->image, t->arena)};
+    struct incremental_alter_configs_request_resource cluster = {
+        .resource_type = RESOURCE_BROKER, .resource_name = BYTES(""), .configs = {&setting, 1}};
+    const struct incremental_alter_configs_request request = {.resources = {&cluster, 1}};
+
+    claim->step = CLAIM_RECORDING;
+    task_call(t,
+              (struct task_call){.to = task_controller(),
+                                 .api = API_INCREMENTAL_ALTER_CONFIGS,
+                                 .in = &request,
+                                 .out = &claim->altered},
+              marked);
+}
+
+/* The next check repeats a request that has failed. */
+static void marked(struct task *t)
+{
+    t->err = OK;
+    finish(claim_at(t, CLAIM_RECORDING));
+}
+
 static void tell_controller(struct store_claim *claim, struct alter_remote_folders_request request)
 {
     if (image_allows(claim->store.task.core->image, FEATURE_LEVEL_5)) {
@@ -427,6 +467,8 @@ static void tell_controller(struct store_claim *claim, struct alter_remote_folde
                                      .in = &request,
                                      .out = &claim->response},
                   recorded);
+    } else if (request.is_copy) {
+        mark_as_copy(claim);
     } else {
         finish(claim);
     }

@@ -11,7 +11,8 @@
  *           store with neither that id nor one of the cluster's folders is the wrong store.
  * OLD       If the heartbeat shows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
  * RETENTION If the heartbeat has a longer default retention, the takeover waits for the operator.
- * LEVEL     Below feature level 5 a heartbeat has no ids, so a node asks the other brokers whether they have access.
+ * LEVEL     Below feature level 5 a heartbeat has no ids, so a node asks the other brokers whether they have access. A copy then
+ *           remembers what it is in REMOTE_COPY_SETTING.
  *
  * The check runs on core 0, and publishes its result with store_access_set().
  */
@@ -22,6 +23,7 @@
 #include "broker/tiering/store_access.h"
 #include "schema/alter_remote_folders.h"
 #include "schema/describe_remote_logs.h"
+#include "schema/incremental_alter_configs.h"
 #include "schema/restore_remote_snapshot.h"
 
 enum claim_step {
@@ -61,6 +63,7 @@ struct store_claim {
     int32_t member_at;
     struct describe_remote_logs_response member;
     struct alter_remote_folders_response response;
+    struct incremental_alter_configs_response altered;
     struct restore_remote_snapshot_response restored;
 };
 

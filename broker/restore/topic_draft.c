@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/partition/mirror_log.h"
-#include "broker/tiering/cut_transactions.h"
+#include "broker/tiering/remote_list.h"
 #include "broker/tiering/remote_rebuild.h"
 #include "broker/tiering/tiering.h"
 
@@ -127,7 +127,6 @@ enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t
     if (range.producer_id_max < PRODUCER_ID_REACHABLE) {
         d->producer_id_max = MAX(d->producer_id_max, range.producer_id_max);
     }
-    d->limited_count += cut_transactions_are_limited(&list, &range);
     remote_list_deinit(&list);
     return e;
 }
@@ -232,10 +231,6 @@ void topic_draft_finish(struct topic_draft *d, const struct core *c,
                              "%d of its partitions had no manifest, so their offsets come from the "
                              "names of their objects",
                              d->guessed_count));
-    }
-    if (d->limited_count > 0) {
-        note(d, arena_format(d->arena, "in %d of its partitions, " CUT_TRANSACTIONS_LIMITED,
-                             d->limited_count));
     }
     if (source != NULL && source->heartbeat.next_producer_id < PRODUCER_ID_REACHABLE) {
         d->producer_id_max = MAX(d->producer_id_max, source->heartbeat.next_producer_id);

@@ -18,7 +18,6 @@ struct topic_draft {
     /* Private. */
     int64_t revision, producer_id_max;
     int32_t response_room, request_room, replica_count;
-    int32_t limited_count; /* partitions for which cut_transactions_are_limited() holds */
 };
 
 /* Grows the draft to at least `partition_count` partitions, which are empty until

@@ -1,15 +1,19 @@
 /* broker/tiering/cut_transactions.c: finds the transactions whose markers came after the last object, and builds them again.
  *
  * Only stable records are uploaded, so each such transaction had ended: it was aborted if its object's index says so, and otherwise
- * committed. The search begins at the manifest's closed_end. If the manifest has none, it covers only the newest objects.
+ * committed. The search begins at the manifest's closed_end. If the manifest has none, it covers the longest transaction timeout.
  */
-#include "broker/tiering/cut_transactions.h"
-
-#include "base/log.h"
 #include "broker/tiering/remote_import.h"
+
 #include "protocol/batch_builder.h"
 
-enum { KNOWN_BYTES_MAX = 1 << 30, UNKNOWN_BYTES_MAX = 64 << 20, UNKNOWN_OBJECTS_MAX = 64 };
+enum {
+    SEARCH_BYTES_MIN = 64 << 20,
+    SEARCH_OBJECTS_MIN = 64,
+    ABORT_DELAY_MS = 60 * 1000, /* from a transaction's timeout to its marker */
+    /* A longer pause between two objects may be an outage, during which no transaction is aborted. */
+    PAUSE_MS_MAX = 60 * 1000,
+};
 
 /* Returns true if the producer has a transaction that began before `end` and was aborted at or after `end`. */
 static bool is_aborted_after(const struct remote_index *index, int64_t producer_id, int64_t end)
@@ -27,23 +31,28 @@ static bool is_aborted_after(const struct remote_index *index, int64_t producer_
     return false;
 }
 
-static size_t first_entry(const struct remote_list *l, int64_t closed_end)
+static size_t first_entry(const struct remote_import *im)
 {
-    size_t first = closed_end != 0 ? remote_list_find(l, closed_end)
-                                   : l->count - MIN(l->count, (size_t)UNKNOWN_OBJECTS_MAX);
-    int64_t left = closed_end != 0 ? KNOWN_BYTES_MAX : UNKNOWN_BYTES_MAX;
+    const struct remote_list *l = &im->list;
+    int64_t left_ms =
+        im->state.range.producer_id_max == BATCH_NO_PRODUCER_ID
+            ? 0
+            : config_i64(im->scan.job.core->config, CONFIG_TRANSACTION_MAX_TIMEOUT_MS) +
+                  ABORT_DELAY_MS;
+    int64_t left_bytes = SEARCH_BYTES_MIN;
     size_t i = l->count;
 
-    while (i > first && left > 0) {
-        left -= l->at[--i].summary.data_bytes;
+    if (im->state.range.closed_end != 0) {
+        return remote_list_find(l, im->state.range.closed_end);
+    }
+    while (i > 0 && (left_ms > 0 || (left_bytes > 0 && l->count - i < SEARCH_OBJECTS_MIN))) {
+        left_bytes -= l->at[--i].summary.data_bytes;
+        if (i > 0 && l->at[i].append_ms > l->at[i - 1].append_ms) {
+            left_ms -= (int64_t)MIN((uint64_t)l->at[i].append_ms - (uint64_t)l->at[i - 1].append_ms,
+                                    (uint64_t)PAUSE_MS_MAX);
+        }
     }
     return i;
-}
-
-bool cut_transactions_are_limited(const struct remote_list *l, const struct remote_range *range)
-{
-    return range->producer_id_max != BATCH_NO_PRODUCER_ID &&
-           first_entry(l, range->closed_end) > remote_list_find(l, range->closed_end);
 }
 
 static void scan_next(struct remote_job *j);
@@ -51,15 +60,9 @@ static bool visit(struct remote_scan *scan, const struct batch *b);
 
 void cut_transactions_find(struct remote_import *im, remote_step *done)
 {
-    const struct partition *p = im->scan.job.log->partition;
-
-    if (cut_transactions_are_limited(&im->list, &im->state.range)) {
-        log_warn(CUT_TRANSACTIONS_LIMITED, "topic=%.*s partition=%d", BYTES_ARG(p->topic),
-                 p->key.partition);
-    }
     im->step = IMPORT_FINDING_MARKERS;
     im->after_step = done;
-    im->entry = first_entry(&im->list, im->state.range.closed_end);
+    im->entry = first_entry(im);
     scan_next(&im->scan.job);
 }
 

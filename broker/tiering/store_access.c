@@ -62,7 +62,8 @@ const char *store_access_failure(enum store_access access)
         [STORE_UNCONFIRMED] =
             "the brokers do not see each other's heartbeat; weir.remote.url must name the same "
             "store on all brokers, and __remote_log_state needs a leader",
-        [STORE_USED_BY_OTHER] = REMOTE_IS_COPY,
+        [STORE_USED_BY_OTHER] =
+            REMOTE_IS_COPY ", or below that level 'weir config unset " REMOTE_COPY_SETTING "'",
         [STORE_KEEPS_MORE] =
             "the cluster had a longer default retention, so this may be a backup; apply the values "
             "in the "

@@ -14,6 +14,9 @@
 
 #define RECLAIM_LEVEL " (needs feature level 5)"
 
+/* Below feature level 5, a copy stores its cluster name in this cluster-wide setting, which older versions ignore. */
+#define REMOTE_COPY_SETTING "weir.remote.detected.copy"
+
 #define REMOTE_IS_COPY                                                                          \
     "another cluster with this one's identity has been using the store, so this one is a copy " \
     "and only reads; if the other one is gone, run 'weir remote reclaim --all'" RECLAIM_LEVEL

@@ -361,18 +361,24 @@ def a_backup_does_not_apply_its_shorter_default_retention():
         until(lambda: before - topic_keys(store))
 
 
-def a_limited_search_for_cut_transactions_is_reported():
+def a_cut_transaction_is_found_far_back_at_level_4():
     with directory() as (_, settings):
         with Node(*settings, "weir.remote.object.bytes=1024", "weir.feature.level.max=4") as old, Client(old.at) as client:
             weir(old.at, "topic", "create", "orders", *TIERED)
             archive(old.at, "orders", "a")
-            producer = patiently(Producer, client, "writer")
+            early, busy, unfinished = (patiently(Producer, client, name) for name in "ebu")
+            early.send("orders", 0, b"e")
             for _ in range(70):
-                producer.send("orders", 0, b"x" * 1100)
-            repeat(producer.end, True)
-            archive(old.at, "orders", "b")
+                busy.send("orders", 0, b"x" * 1100)
+            unfinished.send("orders", 0, b"u")
+            repeat(early.end, True)
+            repeat(busy.end, True)
+            until(lambda: partitions(old.at, "orders")[0]["remote"]["remote_end"] == 72)
+            old.kill9()
         with Node(*settings) as new:
-            assert "only the newest objects" in weir(new.at, "remote", "restore", "orders", "--force")[1]
+            weir(new.at, "remote", "restore", "orders", "--force")
+            archive(new.at, "orders", "b")
+            assert partitions(new.at, "orders")[0]["end"] == 75  # with both markers
 
 
 def cut_transactions_get_their_markers():
@@ -600,7 +606,7 @@ tests.test(a_backup_gets_the_later_records_and_their_schemas)
 tests.test(a_copy_of_three_nodes_deletes_nothing_at_level_4)
 tests.test(a_backup_gets_no_later_topic_without_its_acls)
 tests.test(a_backup_does_not_apply_its_shorter_default_retention)
-tests.test(a_limited_search_for_cut_transactions_is_reported)
+tests.test(a_cut_transaction_is_found_far_back_at_level_4)
 tests.test(cut_transactions_get_their_markers)
 tests.test(what_cannot_be_restored_is_reported)
 tests.test(the_owner_file_decides_after_a_second_loss)

@@ -645,6 +645,45 @@ SCENARIO(tiering_copy_beside_its_original_changes_nothing, SIM_FEW_SEEDS)
     end(s);
 }
 
+SCENARIO(tiering_copy_at_level_4_stays_read_only_after_a_restart, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with(
+        run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}}, hold_level_4);
+    const struct command how = terminal(s);
+    const bool upgrades = run->seed % 2;
+
+    power_off(s, 0);
+    cluster_stage_configure(&s->cluster, 0, "weir.remote.heartbeat.interval.ms", "4000");
+    power_on(s, 0);
+    archive(s, 3);
+    struct copy c = copy_of(s);
+
+    ASSERT(config_set(c.config, BYTES("weir.feature.level.max"), BYTES("4"), CONFIG_FROM_SET) ==
+           OK);
+    copy_start(s, &c);
+    WAIT(s, is_known_as(&c, STORE_USED_BY_OTHER));
+    run_for(s, 5 * SECOND_US);
+    power_off(s, 0);
+    copy_stop(&c);
+    const uint64_t changes = change_count(s);
+
+    ASSERT(config_set(c.config, BYTES("weir.feature.level.max"), bytes_of(upgrades ? "5" : "4"),
+                      CONFIG_FROM_SET) == OK);
+    copy_start(s, &c);
+    run_for(s, 70 * SECOND_US);
+    SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
+    const struct command_result r =
+        command_run(&how, "%s -b " COPY_HOST,
+                    upgrades ? "remote reclaim --all" : "config unset " REMOTE_COPY_SETTING);
+
+    SCENARIO_CHECK(r.status == 0, "the override fails: %s", r.err);
+    WAIT(s, is_known_as(&c, STORE_GRANTED));
+    copy_stop(&c);
+    config_free(c.config);
+    power_on(s, 0);
+    end(s);
+}
+
 SCENARIO(tiering_copy_gives_way_when_its_original_reaches_the_store_again, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 1);

@@ -58,6 +58,12 @@ static void print_consequences(const struct quorum_rebuild_plan *p)
                       " of %" PRId64 "),\n    unless one of their nodes comes back.\n",
                       p->partitions_elsewhere, p->partition_count);
     }
+    if (p->is_upgrading) {
+        (void)fprintf(
+            stderr,
+            "\nInstall the same version on all nodes before you start them. With mixed versions,\n"
+            "partitions with two replicas refuse to fail over, because that could lose records.\n");
+    }
     if (p->is_broker_only) {
         (void)fprintf(stderr,
                       "\nThis node is only a broker. Before you start it, add the controller "
