@@ -50,7 +50,7 @@ static bool knows_node(const struct image *image, const struct proposal *a)
 {
     return image_broker_find(image, a->node) != NULL ||
            ((a->action == BALANCER_DRAIN || a->action == BALANCER_CANCEL) &&
-            broker_load_of(image_broker_loads(image), a->node).replicas > 0);
+            broker_replica_count(image, a->node) > 0);
 }
 
 bool action_check(const struct image *image, const struct proposal *a, struct arena *arena,

@@ -21,7 +21,7 @@ int32_t node_watch_find(const struct node_watch *w, int32_t id)
 
 static bool has_replicas(const struct image *image, int32_t id)
 {
-    return broker_load_of(image_broker_loads(image), id).replicas > 0;
+    return broker_replica_count(image, id) > 0;
 }
 
 static void list_nodes(struct node_watch *w, const struct image *image)
@@ -37,9 +37,11 @@ static void list_nodes(struct node_watch *w, const struct image *image)
         }
     }
     for (int32_t i = 0; loads != NULL && i < loads->count && w->count < REPLICA_COUNT_MAX; i++) {
-        if (loads->at[i].replicas > 0 && image_host_find(image, loads->at[i].broker) == NULL) {
-            w->nodes[w->count++] =
-                (struct watched_node){.id = loads->at[i].broker, .epoch = -1, .is_down = true};
+        const int32_t id = loads->at[i].node;
+
+        if ((i == 0 || id != loads->at[i - 1].node) && image_host_find(image, id) == NULL &&
+            has_replicas(image, id)) {
+            w->nodes[w->count++] = (struct watched_node){.id = id, .epoch = -1, .is_down = true};
         }
     }
     qsort(w->nodes, (size_t)w->count, sizeof(w->nodes[0]), sort_compare_i32);

@@ -109,7 +109,7 @@ void status_describe(const struct balancer_status *s, const struct core *zero,
             }
         }
         n->node_id = watched->id;
-        n->replicas = broker_load_of(image_broker_loads(image), watched->id).replicas;
+        n->replicas = broker_replica_count(image, watched->id);
         n->is_down = watched->is_down;
         n->is_cordoned = cordon_is_set(image, watched->id);
         n->in_maintenance = image_in_maintenance(image, watched->id);

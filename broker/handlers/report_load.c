@@ -80,9 +80,8 @@ void handle_report_load(struct request *rq, const struct report_load_request *in
         out->error_code = KAFKA_INVALID_REQUEST; /* the balancer's calls arrive on core 0 */
         return;
     }
-    const struct broker_load load =
-        broker_load_of(image_broker_loads(rq->image), rq->core->node->broker_id);
-    const size_t room = (size_t)load.replicas + SPARE_ROWS;
+    const size_t room =
+        (size_t)broker_replica_count(rq->image, rq->core->node->broker_id) + SPARE_ROWS;
     struct report *r = ARENA_NEW(rq->arena, struct report);
     uint8_t *rows = arena_array(rq->arena, room, REPLICA_LOAD_BYTES);
 

@@ -48,6 +48,19 @@ static struct broker_loads *loads_new(const struct broker_loads *from, int32_t r
     return l;
 }
 
+int32_t broker_replica_count(const struct image *image, int32_t broker)
+{
+    const struct broker_loads *l = image_broker_loads(image);
+    const int32_t rows = l == NULL ? 0 : l->count;
+    int32_t count = 0;
+
+    for (int32_t at = LOWER_BOUND(i, rows, l->at[i].node < broker);
+         at < rows && l->at[at].node == broker; at++) {
+        count += l->at[at].replicas;
+    }
+    return count;
+}
+
 bool broker_loads_copy(const struct broker_loads *from, struct broker_loads **l)
 {
     if (from == NULL) {

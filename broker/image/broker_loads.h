@@ -13,6 +13,9 @@ struct broker_loads {
     struct replica_tally at[];
 };
 
+/* Returns the number of the broker's replicas, including those that are being added or removed. */
+int32_t broker_replica_count(const struct image *image, int32_t broker);
+
 /* ---- for broker/image/image.c ---- */
 
 /* If out of memory, broker_loads_copy() and broker_loads_add() return false. Then *l may only be freed. */

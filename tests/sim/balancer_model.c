@@ -139,7 +139,7 @@ bool balancer_model_is_idle(void *model)
 
 int32_t balancer_model_replicas(const struct balancer_model *m, int broker)
 {
-    return broker_load_of(image_broker_loads(m->image), broker).replicas;
+    return broker_replica_count(m->image, broker);
 }
 
 void balancer_model_free(struct balancer_model *m)
