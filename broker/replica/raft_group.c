@@ -495,6 +495,9 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
     map_add(&g->core->raft.groups, raft_group_hash(&g->config.key), &g->link);
     g->timer.fire = timer_fired;
     core_timer(g->core, &g->timer, 0);
+    if (config->was_alone) {
+        raft_group_notify_role(g); /* the replica stops serving until it is elected */
+    }
     raft_group_corruption_open(g);
     *out = g;
     return OK;
