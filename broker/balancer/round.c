@@ -119,6 +119,7 @@ static bool update_plan(struct round *r)
 
 /* ---- the status ---- */
 
+/* Copying alone is no progress: a copy that is slower than the producers never ends. */
 static void measure_progress(struct round *r)
 {
     const uint64_t now_us = r->snapshot->seen->now_us;
@@ -126,7 +127,10 @@ static void measure_progress(struct round *r)
     struct schedule *s = r->schedule;
 
     if (s->measured_us == 0 || r->own_count == 0 || r->changes.step_count > 0 ||
-        r->bytes_copied != s->bytes_copied) {
+        r->running_left < s->running_left) {
+        /* An unknown size counts as nothing left, so it must not become the mark to beat. */
+        s->running_left =
+            r->changes.step_count > 0 || out->bytes_left < 0 ? INT64_MAX : r->running_left;
         s->progressed_us = now_us;
     }
     if (out->moves_running + r->changes.step_count == 0) {
@@ -139,7 +143,6 @@ static void measure_progress(struct round *r)
     }
     s->measured_us = now_us;
     s->bytes_left = out->bytes_left;
-    s->bytes_copied = r->bytes_copied;
     if (s->recent_us >= RATE_US_MIN) {
         out->bytes_per_second = (int64_t)(MAX(s->recent_bytes, 0.0) * US_PER_S / s->recent_us);
     }
@@ -156,7 +159,7 @@ static enum balancer_state state_of(struct round *r)
 
     if (quiet_us >= STALL_INTERVALS * seen->settings.interval_us) {
         round_explain(r, arena_format(r->arena,
-                                      "No move has advanced for %" PRIu64
+                                      "No move has come closer to its end for %" PRIu64
                                       " s. Check the throttles and 'weir cluster health'.",
                                       quiet_us / US_PER_S));
         return BALANCER_STALLED;

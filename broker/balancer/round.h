@@ -34,8 +34,9 @@ struct schedule {
 
     /* Progress. */
     uint64_t measured_us, progressed_us;
-    int64_t bytes_left, bytes_copied; /* at measured_us */
-    double recent_bytes, recent_us;   /* their quotient is the rate */
+    int64_t bytes_left;             /* at measured_us */
+    int64_t running_left;           /* the lowest round.running_left since progressed_us */
+    double recent_bytes, recent_us; /* their quotient is the rate */
 };
 
 /* The result of a round. It points into its arena, the observation's image and the schedule. */
@@ -50,7 +51,7 @@ struct round {
     int32_t own_count;     /* the balancer's moves that are running or that start in this round */
     int32_t blocked_count; /* those of them that have an obstacle */
     int32_t slots[REPLICA_COUNT_MAX]; /* what they take of each target's limit */
-    int64_t bytes_copied;             /* by all running moves */
+    int64_t running_left;             /* bytes that the balancer's running moves have yet to copy */
     bool has_planned;                 /* the schedule's plan was made in this round */
     bool is_stuck;                    /* necessary work cannot start */
 };

@@ -108,7 +108,7 @@ static struct describe_balancer_response_move review_running(struct round *r, in
     const int64_t copied = MIN(r->snapshot->copied[topic_at][index], bytes);
 
     add_bytes_left(r, bytes < 0 ? bytes : bytes - copied);
-    r->bytes_copied += copied;
+    r->running_left += own != NULL ? bytes - copied : 0;
     r->own_count += own != NULL;
     for (int32_t i = 0; own != NULL && obstacle.text.len == 0 && i < targets.count; i++) {
         r->slots[targets.at[i]] += slots_of(p);
