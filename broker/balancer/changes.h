@@ -12,7 +12,7 @@
 #include "broker/replica/replica_id.h"
 
 /* Limits of one round, which keep its metadata change short. */
-enum { ROUND_STEPS_MAX = 128, ROUND_INTENTS_MAX = 128 };
+enum { ROUND_STEPS_MAX = 64, ROUND_INTENTS_MAX = 128 };
 
 struct move_step {
     struct uuid topic_id;

@@ -12,7 +12,7 @@
 enum {
     SLOTS_PER_MOVE = 8,
     SMALL_REPLICA_BYTES = 1 << 20,
-    OWN_MOVES_MAX = 500,
+    OWN_MOVES_MAX = 256,
     LISTED_MOVES_MAX = 1000,
 };
 
