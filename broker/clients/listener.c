@@ -54,6 +54,7 @@ struct guest {
 };
 
 struct listeners {
+    const struct host *largest; /* the host with the most connections; may be NULL */
     struct core *core;
     struct listener_limits limits;
     struct listener at[LISTENER_COUNT_MAX];
@@ -237,6 +238,7 @@ static void host_leave(struct listeners *ls, struct host *h)
 {
     if (h != NULL && --h->count == 0) {
         map_remove(&ls->hosts, &h->link);
+        ls->largest = ls->largest == h ? NULL : ls->largest;
         mem_free(h);
     }
 }
@@ -270,8 +272,22 @@ static struct connection_cost cost_of(const struct listener *l)
                                     security_protocol_has_tls(l->protocol)};
 }
 
+/* Other state may have grown since one host filled the memory for connections. The remaining hosts must still get in. */
+static bool fits_reserve(const struct listener *l, const struct host *h)
+{
+    const struct listeners *ls = l->all;
+
+    return ls->largest != NULL && h != ls->largest &&
+           ls->guests.len <
+               (size_t)ls->largest->count +
+                   MIN(connection_memory_reserve(ls->core, cost_of(l)), (size_t)ls->largest->count);
+}
+
 static bool has_memory(const struct listener *l, const struct host *h)
 {
+    if (fits_reserve(l, h)) {
+        return true;
+    }
     bool is_largest = h->count > l->connections / 2;
     struct memory_account *full = connection_memory_lacking(
         l->all->core, cost_of(l),
@@ -337,6 +353,9 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     }
     warn_if_nodes_lack_descriptors(ls);
     rate_count(by, &v);
+    if (ls->largest == NULL || h->count > ls->largest->count) {
+        ls->largest = h;
+    }
     g->host = h;
     g->listener = by;
     g->over_limit = over_quota || limit_reached(by, &v) != NULL;

@@ -33,6 +33,14 @@ struct memory_account *connection_memory_lacking(struct core *c, struct connecti
     return cost.has_tls && is_full(tls, percent) ? tls : NULL;
 }
 
+size_t connection_memory_reserve(const struct core *c, struct connection_cost cost)
+{
+    const struct memory_budget *b = c->memory[MEMORY_CONNECTIONS].budget;
+    const size_t each = cost.own_bytes + SOCKET_BYTES + (cost.has_tls ? TLS_BYTES : 0);
+
+    return b == NULL ? SIZE_MAX : b->state_bytes / ALWAYS_ADMITTED_PART / each;
+}
+
 static void charge(struct memory_account *a, size_t bytes, const struct env_address *peer)
 {
     memory_charge(a, bytes);

@@ -23,6 +23,8 @@ struct connection_cost {
 /* Returns the account that is more than `percent` full, or NULL if there is room for the connection. */
 struct memory_account *connection_memory_lacking(struct core *c, struct connection_cost cost,
                                                  int percent);
+/* Returns how many such connections the node has room for, however large its other state is. */
+size_t connection_memory_reserve(const struct core *c, struct connection_cost cost);
 void connection_memory_charge(struct core *c, struct connection_cost cost,
                               const struct env_address *peer);
 void connection_memory_release(struct core *c, struct connection_cost cost);

@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import json
 import signal
+import socket
 
 from ask import Client, Refused, accept, api, patiently
 from batch import batch
@@ -192,6 +193,20 @@ def clients_can_connect_when_stored_offsets_exceed_the_memory():
                 others.enter_context(Client(node.at)).commit("g0", "notes", {0: 2})
 
 
+def clients_can_connect_after_floods_of_connections_and_offsets():
+    with Node(f"weir.memory.limit.bytes={48 * MIB}") as node, Client(node.at) as client, contextlib.ExitStack() as stack:
+        client.create("wide", 1)
+        patiently(client.coordinator, "any")
+        for _ in range(800):
+            stack.enter_context(socket.create_connection(("127.0.0.1", node.port), source_address=("127.0.0.2", 0)))
+        until(lambda: "kind=connections" in node.log_of_this_start(), "the connections are full")
+        with contextlib.suppress(Refused):
+            for group in range(1000):
+                patiently(client.commit, f"g{group}", "wide", {0: 1}, "", -1, NOTE)
+        for _ in range(20):
+            stack.enter_context(Client(node.at)).topics()
+
+
 def main():
     tests = Tests()
     tests.test(clients_can_connect_when_stored_offsets_exceed_the_memory)
@@ -200,6 +215,7 @@ def main():
     tests.test(state_that_does_not_fit_is_loaded_when_there_is_room)
     tests.test(full_brokers_take_over_the_groups_of_a_dead_one)
     tests.test(many_groups_of_a_wide_topic_are_listed)
+    tests.test(clients_can_connect_after_floods_of_connections_and_offsets)
     tests.end()
 
 
