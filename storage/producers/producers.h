@@ -8,7 +8,7 @@
  *          begin with any sequence (KIP-360). One whose transaction is open stays. Before it expires, an idle producer may be
  *          moved to disk (storage/producers/spill.h); the functions here see only what is in memory.
  * OWNER    The log, hence its core. No I/O here: the snapshot is bytes that the log stores in its
- *          checkpoint (format: table in the .c file).
+ *          checkpoint (format: snapshot.c).
  */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* storage/producers/producers_internal.h: the state that producers.c and spill.c share. */
+/* storage/producers/producers_internal.h: the state that the files of this folder share. */
 #pragma once
 
 #include "base/hash_map.h"
@@ -7,6 +7,9 @@
 #include "storage/producers/spill.h"
 
 enum { SPILL_FILES_MAX = 8192 };
+
+/* The last sequence of a marker, when it is not known whether its epoch is new. */
+enum { ANY_FOLLOWS = -2 };
 
 struct kept_batch {
     int64_t last_offset, timestamp;

@@ -1,0 +1,302 @@
+/* storage/producers/snapshot.c: writes and reads the producer state of a checkpoint or of a Raft snapshot.
+ *
+ * FORMAT   Numbers big-endian; producers in order of idleness, longest first.
+ *
+ *          | at    | size | field                                                    |
+ *          | 0     | 4    | magic "WPRD"                                             |
+ *          | 4     | 2    | version: 2 with transactions or markers, else 1          |
+ *          | 6     | 2    | how many of the first producers stand for spill files    |
+ *          | 8     | 4    | producers that follow                                    |
+ *          | 12    | 4    | CRC-32C of bytes 0..11 and of all from 16 on             |
+ *          | 16    |      | producers, each:                                         |
+ *          | +0    | 8    | producer id, >= 0                                        |
+ *          | +8    | 8    | broker's clock at its last append, ms                    |
+ *          | +16   | 1    | batches kept, 1..10                                      |
+ *          | +17   | 1    | 1: these are all it ever had here (`whole`), else 0      |
+ *          | +18   |      | batches, oldest first, each:                             |
+ *          | ++0   | 2    | epoch, >= 0, not below the one before                    |
+ *          | ++2   | 4    | last sequence, >= 0; version 2: -1, -2 of a marker       |
+ *          | ++6   | 4    | last offset - base offset, >= 0                          |
+ *          | ++10  | 8    | last offset, above the one before                        |
+ *          | ++18  | 8    | its largest timestamp                                    |
+ *          |       |      | version 2:                                               |
+ *          | ...   | 4    | each producer again: newest coordinator epoch, -1: none  |
+ *          | ...   |      | transactions (transactions.c)                            |
+ *
+ *          A spill file (spill_file.h) has the form of a producer, so that a release without such files can read the snapshot after a
+ *          rollback. The id is the file's number, and the timestamps of five batches hold its other fields.
+ *
+ *          Valid if and only if magic, version and CRC match, every field is as said, ids are unique and
+ *          the bytes end there.
+ */
+#include "base/crc32c.h"
+#include "protocol/wire.h"
+#include "storage/producers/producers_internal.h"
+
+enum {
+    SNAPSHOT_VERSION = 1,
+    SNAPSHOT_VERSION_TRANSACTIONS = 2,
+    SNAPSHOT_HEADER_BYTES = 16,
+    SNAPSHOT_CRC_AT = 12,
+    SNAPSHOT_PRODUCER_BYTES = 18,
+    SNAPSHOT_BATCH_BYTES = 26,
+    SNAPSHOT_OLD_READER_MAX = 10000,
+    SNAPSHOT_FILE_FIELDS = 5,
+    SNAPSHOT_FILE_BYTES = SNAPSHOT_PRODUCER_BYTES + SNAPSHOT_FILE_FIELDS * SNAPSHOT_BATCH_BYTES,
+};
+
+static const uint8_t snapshot_magic[4] = {'W', 'P', 'R', 'D'};
+
+static uint32_t snapshot_crc(struct bytes snapshot)
+{
+    uint32_t crc = crc32c(0, bytes_slice(snapshot, 0, SNAPSHOT_CRC_AT));
+
+    return crc32c(crc, bytes_slice(snapshot, SNAPSHOT_HEADER_BYTES, snapshot.len));
+}
+
+static uint8_t *write_producer(uint8_t *to, const struct producer_entry *one)
+{
+    wire_store_u64(to, (uint64_t)one->id);
+    wire_store_u64(to + 8, (uint64_t)one->append_time_ms);
+    to[16] = one->count;
+    to[17] = one->whole ? 1 : 0;
+    to += SNAPSHOT_PRODUCER_BYTES;
+    for (int i = 0; i < one->count; i++) {
+        wire_store_u16(to, (uint16_t)one->epochs[i]);
+        wire_store_u32(to + 2, (uint32_t)one->batches[i].last_sequence);
+        wire_store_u32(to + 6, (uint32_t)one->batches[i].offset_delta);
+        wire_store_u64(to + 10, (uint64_t)one->batches[i].last_offset);
+        wire_store_u64(to + 18, (uint64_t)one->batches[i].timestamp);
+        to += SNAPSHOT_BATCH_BYTES;
+    }
+    return to;
+}
+
+static uint8_t *write_file(uint8_t *to, const struct spill_file *f)
+{
+    const int64_t fields[SNAPSHOT_FILE_FIELDS] = {f->count, f->id_min, f->id_max, f->end,
+                                                  f->expired_before_ms};
+    struct producer_entry as = {.id = f->number, .append_time_ms = f->newest_ms};
+
+    for (int i = 0; i < SNAPSHOT_FILE_FIELDS; i++) {
+        producer_keep_batch(&as, &(struct kept_batch){.last_offset = i, .timestamp = fields[i]}, 0);
+    }
+    return write_producer(to, &as);
+}
+
+/* Builds from before there were transactions read the snapshots of logs without any. */
+static bool has_markers(const struct producers *p)
+{
+    list_for_each (&p->by_age, link) {
+        if (CONTAINER_OF(link, const struct producer_entry, by_age)->coordinator_epoch >= 0) {
+            return true;
+        }
+    }
+    return !transactions_is_empty(p->transactions);
+}
+
+/* Release 0.2.0 keeps only the last producers of a large snapshot, so a second pass writes those with an open transaction. */
+static int pass_of(const struct producers *p, const struct producer_entry *one)
+{
+    return p->by_age.len > SNAPSHOT_OLD_READER_MAX &&
+           transactions_begun_at(p->transactions, one->id) >= 0;
+}
+
+static enum err write_transactions(const struct producers *p, struct buf *out)
+{
+    for (int32_t i = 0; i < p->files.len; i++) {
+        TRY(buf_add(out, BYTES("\xff\xff\xff\xff"))); /* no coordinator epoch */
+    }
+    for (int pass = 0; pass <= (p->by_age.len > SNAPSHOT_OLD_READER_MAX); pass++) {
+        list_for_each (&p->by_age, link) {
+            const struct producer_entry *one =
+                CONTAINER_OF(link, const struct producer_entry, by_age);
+            uint8_t epoch[sizeof(uint32_t)];
+
+            wire_store_u32(epoch, (uint32_t)one->coordinator_epoch);
+            TRY(pass_of(p, one) == pass ? buf_add(out, (struct bytes){epoch, sizeof(epoch)}) : OK);
+        }
+    }
+    return transactions_write(p->transactions, out);
+}
+
+enum err producers_snapshot(const struct producers *p, struct buf *out)
+{
+    size_t bytes = SNAPSHOT_HEADER_BYTES + (size_t)p->files.len * SNAPSHOT_FILE_BYTES;
+    size_t from = out->len;
+    bool markers = has_markers(p);
+
+    list_for_each (&p->by_age, link) {
+        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+
+        bytes += SNAPSHOT_PRODUCER_BYTES + (size_t)one->count * SNAPSHOT_BATCH_BYTES;
+    }
+    TRY(buf_reserve(out, bytes));
+
+    uint8_t *begin = out->at + out->len;
+    uint8_t *to = begin + SNAPSHOT_HEADER_BYTES;
+
+    memcpy(begin, snapshot_magic, sizeof(snapshot_magic));
+    wire_store_u16(begin + 4, markers ? SNAPSHOT_VERSION_TRANSACTIONS : SNAPSHOT_VERSION);
+    wire_store_u16(begin + 6, (uint16_t)p->files.len);
+    wire_store_u32(begin + 8, (uint32_t)p->files.len + (uint32_t)p->by_age.len);
+    for (int32_t i = 0; i < p->files.len; i++) {
+        to = write_file(to, &p->files.at[i]);
+    }
+    for (int pass = 0; pass <= (p->by_age.len > SNAPSHOT_OLD_READER_MAX); pass++) {
+        list_for_each (&p->by_age, link) {
+            const struct producer_entry *one =
+                CONTAINER_OF(link, const struct producer_entry, by_age);
+
+            to = pass_of(p, one) == pass ? write_producer(to, one) : to;
+        }
+    }
+    ASSERT(to == begin + bytes);
+    out->len += bytes;
+    enum err e = markers ? write_transactions(p, out) : OK;
+    if (e != OK) {
+        out->len = from;
+        return e;
+    }
+    struct bytes all = bytes_slice(buf_view(out), from, SIZE_MAX);
+    wire_store_u32(out->at + from + SNAPSHOT_CRC_AT, snapshot_crc(all));
+    return OK;
+}
+
+/* One batch into `one`, whose earlier ones are there; false: it cannot be true. */
+static bool read_batch(struct producer_entry *one, const uint8_t *at, int32_t sequence_min)
+{
+    int i = one->count;
+    int16_t epoch = (int16_t)wire_load_u16(at);
+    struct kept_batch b = {
+        .last_sequence = (int32_t)wire_load_u32(at + 2),
+        .offset_delta = (int32_t)wire_load_u32(at + 6),
+        .last_offset = (int64_t)wire_load_u64(at + 10),
+        .timestamp = (int64_t)wire_load_u64(at + 18),
+    };
+    bool fits = epoch >= 0 && b.last_sequence >= sequence_min && b.offset_delta >= 0 &&
+                b.last_offset >= b.offset_delta;
+
+    if (fits && i > 0) {
+        fits = epoch >= one->epochs[i - 1] && b.last_offset > one->batches[i - 1].last_offset;
+    }
+    if (fits) {
+        producer_keep_batch(one, &b, epoch);
+    }
+    return fits;
+}
+
+/* The next producer of the snapshot. */
+static enum err read_producer(struct producers *p, struct bytes *rest, int32_t sequence_min)
+{
+    if (rest->len < SNAPSHOT_PRODUCER_BYTES) {
+        return fail(ERR_CORRUPT, "producer snapshot is truncated");
+    }
+
+    const uint8_t *at = rest->at;
+    int64_t id = (int64_t)wire_load_u64(at);
+    size_t count = at[16];
+    size_t bytes = SNAPSHOT_PRODUCER_BYTES + count * SNAPSHOT_BATCH_BYTES;
+
+    if (count < 1 || count > PRODUCER_BATCHES_KEPT || at[17] > 1 || rest->len < bytes || id < 0 ||
+        producer_find(p, id) != NULL) {
+        return fail(ERR_CORRUPT, "producer snapshot: invalid entry for producer id %" PRId64, id);
+    }
+
+    struct producer_entry *one = producer_remember(p, id);
+
+    if (one == NULL) {
+        return fail(ERR_NOMEM, "out of memory for producer id %" PRId64, id);
+    }
+    one->append_time_ms = (int64_t)wire_load_u64(at + 8);
+    for (size_t i = 0; i < count; i++) {
+        if (!read_batch(one, at + SNAPSHOT_PRODUCER_BYTES + i * SNAPSHOT_BATCH_BYTES,
+                        sequence_min)) {
+            return fail(ERR_CORRUPT, "producer snapshot: invalid batch for producer id %" PRId64,
+                        id);
+        }
+    }
+    one->whole = at[17] == 1;
+    one->last_timestamp = one->batches[one->count - 1].timestamp;
+    *rest = bytes_slice(*rest, bytes, rest->len);
+    return OK;
+}
+
+/* Turns the producer that was just read into the spill file that it stands for. */
+static enum err take_file(struct producers *p)
+{
+    struct producer_entry *as = CONTAINER_OF(list_last(&p->by_age), struct producer_entry, by_age);
+    const struct spill_file f = {.number = as->id,
+                                 .newest_ms = as->append_time_ms,
+                                 .count = as->batches[0].timestamp,
+                                 .id_min = as->batches[1].timestamp,
+                                 .id_max = as->batches[2].timestamp,
+                                 .end = as->batches[3].timestamp,
+                                 .expired_before_ms = as->batches[4].timestamp};
+
+    if (as->count != SNAPSHOT_FILE_FIELDS || f.count < 1 || f.count > INT32_MAX ||
+        p->files.len == SPILL_FILES_MAX) {
+        return fail(ERR_CORRUPT, "producer snapshot: invalid spill file");
+    }
+    producer_forget(p, as);
+    return ARRAY_APPEND(ARRAY_HEAP, p->files.at, p->files.len, p->files.capacity, f)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for the list of spill files");
+}
+
+/* `count` is the number of spill files and producers. */
+static enum err read_transactions(struct producers *p, struct bytes rest, uint32_t count)
+{
+    size_t epochs = (size_t)count * sizeof(uint32_t);
+    size_t from = epochs - p->by_age.len * sizeof(uint32_t);
+
+    if (rest.len < epochs) {
+        return fail(ERR_CORRUPT, "producer snapshot is truncated");
+    }
+    list_for_each (&p->by_age, link) {
+        struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
+
+        one->coordinator_epoch = (int32_t)wire_load_u32(rest.at + from);
+        from += sizeof(uint32_t);
+    }
+    return transactions_read(p->transactions, bytes_slice(rest, epochs, SIZE_MAX));
+}
+
+static enum err read_snapshot(struct producers *p, struct bytes snapshot)
+{
+    if (snapshot.len < SNAPSHOT_HEADER_BYTES ||
+        memcmp(snapshot.at, snapshot_magic, sizeof(snapshot_magic)) != 0) {
+        return fail(ERR_CORRUPT, "not a producer snapshot");
+    }
+    if (wire_load_u32(snapshot.at + SNAPSHOT_CRC_AT) != snapshot_crc(snapshot)) {
+        return fail(ERR_CORRUPT, "producer snapshot does not match its checksum");
+    }
+    int version = wire_load_u16(snapshot.at + 4);
+    if (version != SNAPSHOT_VERSION && version != SNAPSHOT_VERSION_TRANSACTIONS) {
+        return fail(ERR_UNSUPPORTED, "producer snapshot has unsupported version %d", version);
+    }
+
+    uint32_t count = wire_load_u32(snapshot.at + 8);
+    struct bytes rest = bytes_slice(snapshot, SNAPSHOT_HEADER_BYTES, snapshot.len);
+
+    for (uint32_t i = 0; i < count; i++) {
+        TRY(read_producer(p, &rest, version == SNAPSHOT_VERSION ? 0 : ANY_FOLLOWS));
+        TRY(i < wire_load_u16(snapshot.at + 6) ? take_file(p) : OK);
+    }
+    if (version == SNAPSHOT_VERSION_TRANSACTIONS) {
+        return read_transactions(p, rest, count);
+    }
+    return rest.len == 0 ? OK : fail(ERR_CORRUPT, "producer snapshot has trailing bytes");
+}
+
+enum err producers_restore(struct producers *p, struct bytes snapshot)
+{
+    producers_clear(p);
+
+    enum err e = read_snapshot(p, snapshot);
+
+    if (e != OK) {
+        producers_clear(p);
+    }
+    return e;
+}
