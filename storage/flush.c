@@ -16,6 +16,7 @@
  */
 #include "base/mem.h"
 #include "storage/flush_job.h"
+#include "storage/producers/spill.h"
 
 enum {
     GATHER_US = 100 * 1000,
@@ -40,7 +41,7 @@ static enum err take(const struct plog *l, struct checkpoint *c, struct buf *raf
     const struct segment *last = plog_last_segment(l);
     uint32_t i = 0;
 
-    TRY(producers_snapshot(l->producers, producers));
+    TRY((last == NULL ? producers_snapshot : producers_checkpoint)(l->producers, producers));
     TRY(l->raft == NULL ? OK : raft_write(l, raft));
     c->segments = mem_zalloc(l->segments.len + 1, sizeof(*c->segments));
     if (c->segments == NULL) {

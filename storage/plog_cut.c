@@ -9,6 +9,7 @@
  */
 #include "storage/plog.h"
 
+#include "storage/producers/aborted_spill.h"
 #include "storage/storage_internal.h"
 
 /* -- the start -- */
@@ -25,6 +26,7 @@ void plog_drop_old(struct plog *l)
         return;
     }
     transactions_start_moved(producers_transactions(l->producers), l->start);
+    aborted_spill_drop(l->producers, l->start);
     spill_count(l);
 
     const size_t count = l->segments.len;

@@ -4,6 +4,7 @@
  */
 #include "storage/plog_discard.h"
 
+#include "storage/plog_aborted.h"
 #include "storage/storage_internal.h"
 
 int64_t plog_rewritten_end(const struct plog *l)
@@ -53,6 +54,20 @@ static enum err read_boundary(struct plog *l, uint64_t index, struct plog_discar
     return ERR_AGAIN;
 }
 
+static enum err recall_aborted(struct plog *l, int64_t offset)
+{
+    struct buf spanning;
+
+    buf_init(&spanning, CHECKPOINT_BYTES_MAX);
+    enum err e = plog_aborted_poll(l, offset, offset, &spanning);
+
+    e = e == OK
+            ? transactions_recall_aborted(producers_transactions(l->producers), &spanning, offset)
+            : e;
+    buf_deinit(&spanning);
+    return e;
+}
+
 enum err plog_discard_from(struct plog *l, int64_t offset, struct plog_discard *d)
 {
     uint64_t ticket;
@@ -70,7 +85,7 @@ enum err plog_discard_from(struct plog *l, int64_t offset, struct plog_discard *
     }
     const uint64_t index = plog_index_of(l, offset);
 
-    TRY(transactions_recall_aborted(producers_transactions(l->producers), offset));
+    TRY(recall_aborted(l, offset));
     enum err e = plog_truncate_index(l, index, &ticket);
 
     TRY(e == ERR_AGAIN ? read_boundary(l, index, d) : e);

@@ -2,6 +2,7 @@
  *
  * POLICY   Above SPILL_PERCENT of the limit, the core's log with the most producers spills the half that was idle longest. A log with more than
  *          LARGE_LOG_PRODUCERS spills all but PRODUCERS_PER_LOG_MAX, which bounds the size of its checkpoint.
+ *          While pinned state takes more than ABORTED_PERCENT of the limit, the log with the most aborted transactions spills those.
  * ROLLBACK Release 0.2.0 reads no spill files, and keeps the newest PRODUCERS_PER_LOG_MAX. So only a lack of memory spills those.
  * JOBS     A log runs one job at a time. Jobs start only in spill_run(), and the logs take turns.
  * COPIES   A checkpoint holds a copy of the state until it is written. Optional checkpoints wait while there is no memory for that.
@@ -12,8 +13,10 @@
 #include "base/mem.h"
 #include "base/memory_budget.h"
 #include "protocol/batch_copy_range.h"
+#include "storage/plog_aborted.h"
 #include "storage/plog_mirror.h"
 #include "storage/plog_task.h"
+#include "storage/producers/aborted_spill.h"
 #include "storage/producers/spill_job.h"
 #include "storage/storage_internal.h"
 
@@ -21,6 +24,7 @@ enum {
     COPIES = 2, /* of a log's state, while its checkpoint is being built */
     SMALL_COPY_BYTES = 4096,
     SPILL_PERCENT = 90,
+    ABORTED_PERCENT = 33,
     PINNED_PERCENT = 88, /* of the limit, for state that cannot be spilled */
     LARGE_LOG_PRODUCERS = PRODUCERS_PER_LOG_MAX * 5 / 4,
     SPILL_CHUNKS_MIN = 4, /* a core with fewer chunks of the budget leaves spilling to the others */
@@ -31,6 +35,7 @@ enum {
     OTHER_STATE_PART = 8,     /* of state_bytes: what stored transactions leave to other state */
     MARKS_MAX = PRODUCERS_PER_LOG_MAX * 3 / 2,
     OPEN_STEP_PRODUCERS = 2048,
+    OPEN_STEP_ABORTED = 8192,
     SCRATCH_PRODUCERS_MAX = 256,
     SCRATCH_PART = 4,
     RUNNING_MAX = 2, /* most read jobs per core, and most write jobs per core */
@@ -52,6 +57,7 @@ struct spill_work {
     struct plog *log;
     struct spill_task *task; /* the running job, or NULL */
     bool wants_write, wants_sweep, wrote_last;
+    bool writes_aborted;             /* the wanted write is for aborted transactions */
     int64_t ids[PRODUCERS_LOAD_MAX]; /* producers to load */
     size_t id_count;
     struct spill_export exports[PLOG_EXPORT_COUNT];
@@ -87,6 +93,18 @@ static bool holds_much(const struct memory_account *a)
 static bool is_above(const struct store *s, int percent)
 {
     return holds_much(account_of(s)) && memory_excess(account_of(s), percent) > 0;
+}
+
+/* `more_bytes` are pinned, but not charged yet. */
+static bool pins_much(const struct store *s, size_t more_bytes)
+{
+    const struct memory_budget *b =
+        s->config.memory == NULL ? NULL : s->config.memory[MEMORY_PRODUCERS].budget;
+
+    return b != NULL &&
+           b->pinned_bytes + more_bytes > MIN(memory_budget_limit(b, MEMORY_PRODUCERS),
+                                              memory_budget_limit_max(b, MEMORY_PRODUCERS)) /
+                                              100 * ABORTED_PERCENT;
 }
 
 static void pinned_set(struct plog *l, size_t bytes)
@@ -160,6 +178,8 @@ void spill_count(struct plog *l)
         if (a->borrowed_bytes != borrowed && is_above(s, SPILL_PERCENT)) {
             s->spill.check_us = 0;
             s->spill.is_behind = s->spill.running[true] > 0 && is_above(s, 100);
+        } else if (a->borrowed_bytes != borrowed && pins_much(s, 0)) {
+            s->spill.check_us = 0;
         }
     }
 }
@@ -207,13 +227,12 @@ bool plog_admits_producer(struct plog *l, const struct batch_header *header)
 
 /* ---- jobs ---- */
 
-/* Returns a number that changes when the log is truncated or reset, or when a spill file is dropped from its list. */
-static uint64_t version_of(const struct plog *l)
+uint64_t spill_version(const struct plog *l)
 {
     return ((uint64_t)l->cut_count << 32) + producers_generation(l->producers);
 }
 
-static bool may_warn(struct store *s)
+bool spill_may_warn(struct store *s)
 {
     const bool may = s->now_us >= s->spill.quiet_until_us;
 
@@ -238,8 +257,11 @@ static int surplus_percent(const struct plog *l)
 
 static enum err write_begin(struct plog *l, int percent, struct spill_job *j)
 {
+    const uint64_t random = env_random(l->store->env);
+
     j->kind = SPILL_WRITE;
-    TRY(producers_spill_begin(l->producers, percent, env_random(l->store->env), &j->spill));
+    TRY(j->is_aborted ? aborted_spill_begin(l->producers, random, &j->spill)
+                      : producers_spill_begin(l->producers, percent, random, &j->spill));
     j->sweeps = j->spill.file.count == 0 && may_sweep(l);
     return producers_files(l->producers, &j->files);
 }
@@ -247,15 +269,17 @@ static enum err write_begin(struct plog *l, int percent, struct spill_job *j)
 static void write_end(struct plog *l, const struct spill_job *j, enum err e)
 {
     struct store *s = l->store;
-    const size_t count = e == OK ? producers_spill_end(l->producers, &j->spill) : 0;
+    const size_t count =
+        e == OK ? (j->is_aborted ? aborted_spill_end : producers_spill_end)(l->producers, &j->spill)
+                : 0;
 
-    if (is_above(s, SPILL_PERCENT)) {
+    if (j->is_aborted ? account_of(s) != NULL : is_above(s, SPILL_PERCENT)) {
         s->config.memory[MEMORY_PRODUCERS].evictions += count;
     }
     l->spill.write_after_us = e == OK ? 0 : s->now_us + CHECK_US;
     l->spill.has_failed = e != OK && j->spill.batches.len > 0;
-    if (l->spill.has_failed && may_warn(s)) {
-        log_warn("cannot move idle producers to disk; they stay in memory",
+    if (l->spill.has_failed && spill_may_warn(s)) {
+        log_warn("cannot move producer state to disk; it stays in memory",
                  "topic=%s partition=%d error=%s: %s", l->topic, l->key.partition, err_name(e),
                  err_cause(e));
     }
@@ -277,6 +301,7 @@ static enum err export_begin(const struct plog *l, int64_t offset, struct spill_
 {
     j->kind = SPILL_EXPORT;
     j->offset = offset;
+    j->now_ms = store_now(l->store).latest_ms;
     j->seed = env_random(l->store->env);
     buf_init(&j->snapshot, CHECKPOINT_BYTES_MAX);
     return producers_snapshot(l->producers, &j->snapshot);
@@ -296,12 +321,12 @@ static void export_end(struct plog *l, struct spill_job *j)
         if (x->state != EXPORT_WANTED || x->offset != j->offset) {
             continue;
         }
-        *x = (struct spill_export){EXPORT_READY, j->offset, version_of(l),
+        *x = (struct spill_export){EXPORT_READY, j->offset, spill_version(l),
                                    l->store->now_us + EXPORT_KEPT_US, j->snapshot};
         j->snapshot = (struct buf){0};
-        if (j->omitted_ms != 0 && (i == PLOG_EXPORT_FOR_REPLICA || may_warn(l->store))) {
+        if (j->omitted_ms != 0 && (i == PLOG_EXPORT_FOR_REPLICA || spill_may_warn(l->store))) {
             log_warn(
-                "too many producers to copy; the copy will not recognize retries of producers "
+                "too many producers to copy; the copy will refuse retries of producers "
                 "that have been idle for longer than this",
                 "topic=%s partition=%d copy=%s idle_ms=%" PRId64, l->topic, l->key.partition,
                 i == PLOG_EXPORT_FOR_REPLICA ? "replica" : "bucket",
@@ -323,6 +348,7 @@ static void job_end(struct plog *l, struct spill_job *j, enum err e)
         return;
     }
     if (e == OK && j->kind == SPILL_LOAD) {
+        producers_lose(l->producers, j->lost, store_now(l->store).latest_ms);
         e = load_end(l, j);
         spill_count(l);
     } else if (e == OK && j->kind == SPILL_EXPORT) {
@@ -330,14 +356,14 @@ static void job_end(struct plog *l, struct spill_job *j, enum err e)
     }
     w->read_err = e;
     w->read_after_us = l->store->now_us + CHECK_US;
-    if (e != OK && may_warn(l->store)) {
+    if (e != OK && spill_may_warn(l->store)) {
         log_warn("cannot read the state of idle producers; their requests fail and are retried",
                  "topic=%s partition=%d error=%s", l->topic, l->key.partition, err_name(e));
-    } else if (j->lost_count > 0 && may_warn(l->store)) {
+    } else if (j->lost.end > 0 && spill_may_warn(l->store)) {
         log_error(
             "a file with the state of idle producers is corrupt or missing; a retry by one of "
-            "them may be stored twice",
-            "topic=%s partition=%d batches=%" PRId64, l->topic, l->key.partition, j->lost_count);
+            "them is refused",
+            "topic=%s partition=%d below_offset=%" PRId64, l->topic, l->key.partition, j->lost.end);
     }
 }
 
@@ -361,7 +387,7 @@ static void task_done(struct plog_task *pt, enum err e)
         list_add_last(&all->works, &l->spill.work->link);
         all->running[t->job.kind == SPILL_WRITE]--;
         all->has_news = true;
-        if (e != ERR_CLOSED && t->version == version_of(l)) {
+        if (e != ERR_CLOSED && t->version == spill_version(l)) {
             job_end(l, &t->job, e);
         }
         all->is_behind = all->is_behind && is_above(l->store, 100);
@@ -416,7 +442,8 @@ static void task_start(struct spill_work *w, bool writes)
     }
     t->task = (struct plog_task){task_work, task_done};
     t->log = l;
-    t->version = version_of(l);
+    t->job.is_aborted = writes && w->writes_aborted;
+    t->version = spill_version(l);
     const int percent = is_above(l->store, SPILL_PERCENT) ? 50 : surplus_percent(l);
     enum err e = writes ? write_begin(l, percent, &t->job) : read_begin(w, &t->job);
 
@@ -466,6 +493,7 @@ static void work_free(struct spill_work *w)
 
 void spill_detach(struct plog *l)
 {
+    aborted_poll_drop(l);
     if (l->spill.work != NULL) {
         work_free(l->spill.work);
     }
@@ -495,16 +523,19 @@ static void work_tidy(struct spill_work *w, uint64_t now_us)
     }
 }
 
-/* Selects the log with the most producers for a spill, if a spill is needed. */
+/* Selects the log with the most aborted transactions or producers for a spill, if a spill is needed. */
 static void select_log(struct store *s)
 {
     size_t most = is_above(s, SPILL_PERCENT) ? 1 : LARGE_LOG_PRODUCERS;
-    struct plog *selected = NULL;
+    const bool spills_aborted = holds_much(account_of(s)) && pins_much(s, 0);
+    size_t most_aborted = 0;
+    struct plog *selected = NULL, *aborting = NULL;
     struct spill_work *w;
     int writers = 0;
 
     s->spill.check_us = s->now_us + CHECK_US;
-    if ((most > 1 && !s->spill.has_large_log) || s->spill.running[true] == RUNNING_MAX) {
+    if ((most > 1 && !s->spill.has_large_log && !spills_aborted) ||
+        s->spill.running[true] == RUNNING_MAX) {
         return;
     }
     s->spill.has_large_log = false;
@@ -516,13 +547,26 @@ static void select_log(struct store *s)
         s->spill.has_large_log = s->spill.has_large_log || count > LARGE_LOG_PRODUCERS;
         if (l->spill.work != NULL && l->spill.work->wants_write) {
             writers++;
-        } else if (count > most && s->now_us >= l->spill.write_after_us) {
+            continue;
+        }
+        if (l->gone || s->now_us < l->spill.write_after_us) {
+            continue;
+        }
+        if (count > most) {
             most = count;
             selected = l;
         }
+        if (spills_aborted && aborted_spill_count(l->producers) > most_aborted) {
+            most_aborted = aborted_spill_count(l->producers);
+            aborting = l;
+        }
     }
+    const bool is_aborted = selected == NULL || most_aborted > most;
+
+    selected = is_aborted ? aborting : selected;
     if (selected != NULL && writers < RUNNING_MAX && work_get(selected, &w) == OK) {
         w->wants_write = true;
+        w->writes_aborted = is_aborted;
         s->spill.check_us = 0;
     }
 }
@@ -569,6 +613,17 @@ uint64_t spill_deadline_us(const struct store *s)
 
 /* ---- startup ---- */
 
+/* The producer state of the log that is being opened, and of the others in its store. */
+static size_t scratch_bytes(const struct plog *l)
+{
+    size_t bytes = producers_bytes(l->producers);
+
+    list_for_each (&l->store->logs, link) {
+        bytes += producers_bytes(CONTAINER_OF(link, const struct plog, link)->producers);
+    }
+    return bytes;
+}
+
 /* The logs of a scratch store are not charged yet, so they take only a part of the free memory. */
 static bool lacks_memory_at_open(const struct plog *l)
 {
@@ -579,21 +634,43 @@ static bool lacks_memory_at_open(const struct plog *l)
     if (!is_scratch(s) || b == NULL) {
         return is_above(s, SPILL_PERCENT);
     }
-    size_t bytes = producers_bytes(l->producers);
-
-    list_for_each (&s->logs, link) {
-        bytes += producers_bytes(CONTAINER_OF(link, const struct plog, link)->producers);
-    }
     return producers_count(l->producers) > SCRATCH_PRODUCERS_MAX &&
-           memory_budget_used(b, MEMORY_PRODUCERS) + SCRATCH_PART * bytes >
+           memory_budget_used(b, MEMORY_PRODUCERS) + SCRATCH_PART * scratch_bytes(l) >
                memory_budget_limit(b, MEMORY_PRODUCERS);
+}
+
+/* Spills until nothing is left to spill, which returns ERR_NOT_FOUND. */
+static enum err write_all(struct plog *l, bool is_aborted, bool keeps_newest)
+{
+    char dir[ENV_PATH_BYTES];
+    enum err e = OK;
+
+    plog_dir(l, dir);
+    while (e == OK) {
+        struct spill_job j = {.is_aborted = is_aborted};
+
+        e = write_begin(l, keeps_newest ? surplus_percent(l) : 100, &j);
+        e = e == OK ? spill_job_run(&j, l->store->env, dir) : e;
+        write_end(l, &j, e);
+        spill_job_deinit(&j);
+    }
+    return e;
+}
+
+/* After a failure they stay in memory, and cannot_fit() decides. */
+static void spill_aborted_blocking(struct plog *l, bool is_last)
+{
+    if (aborted_spill_count(l->producers) >= (is_last ? 1 : OPEN_STEP_ABORTED) &&
+        !l->spill.has_failed &&
+        pins_much(l->store, is_scratch(l->store) ? SCRATCH_PART * scratch_bytes(l) : 0)) {
+        (void)write_all(l, true, false);
+    }
 }
 
 static enum err spill_blocking(struct plog *l, bool is_last)
 {
     const size_t count = producers_count(l->producers);
-    struct store *s = l->store;
-    char dir[ENV_PATH_BYTES];
+    const struct store *s = l->store;
     enum err e = OK;
 
     if (count < (is_last ? FEW_PRODUCERS : l->spill.count_at_open + OPEN_STEP_PRODUCERS)) {
@@ -602,15 +679,7 @@ static enum err spill_blocking(struct plog *l, bool is_last)
     const bool is_short = lacks_memory_at_open(l);
 
     if (is_short || count > 2 * (size_t)PRODUCERS_PER_LOG_MAX) {
-        plog_dir(l, dir);
-        while (e == OK) {
-            struct spill_job j = {0};
-
-            e = write_begin(l, is_short ? 100 : surplus_percent(l), &j);
-            e = e == OK ? spill_job_run(&j, s->env, dir) : e;
-            write_end(l, &j, e);
-            spill_job_deinit(&j);
-        }
+        e = write_all(l, false, !is_short);
     }
     l->spill.count_at_open = producers_count(l->producers);
     return e == ERR_NOSPACE && l->role == PLOG_RECORDS && (is_scratch(s) || is_above(s, 100)) ? e
@@ -637,11 +706,12 @@ enum err spill_at_open(struct plog *l, bool is_last)
         transactions_forget_superseded(producers_transactions(l->producers));
     }
     spill_count(l);
+    spill_aborted_blocking(l, is_last);
     TRY(spill_blocking(l, is_last));
     spill_count(l);
     return is_last && cannot_fit(l) ? fail(ERR_IO,
-                                           "its transactions do not fit in memory; restart "
-                                           "with more memory, and trim the topic")
+                                           "its transactions do not fit in memory, and cannot move "
+                                           "to disk; free disk space, or restart with more memory")
                                     : OK;
 }
 
@@ -685,7 +755,8 @@ enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t
     struct spill_work *w;
     enum err e;
 
-    if (producers_file_count(l->producers) == 0 || offset == 0) {
+    if (producers_file_count(l->producers) == aborted_spill_files(l->producers)->len ||
+        offset == 0) {
         struct spill_job j = {0};
 
         e = export_begin(l, offset, &j);
@@ -697,7 +768,7 @@ enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t
     TRY(work_get(l, &w));
     struct spill_export *x = &w->exports[purpose];
 
-    if (x->state == EXPORT_READY && x->offset == offset && x->version == version_of(l)) {
+    if (x->state == EXPORT_READY && x->offset == offset && x->version == spill_version(l)) {
         e = buf_add(out, buf_view(&x->snapshot));
         export_drop(x);
         return e;

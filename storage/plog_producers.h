@@ -1,6 +1,6 @@
 /* storage/plog_producers.h: keeps the producer state of a core's logs within MEMORY_PRODUCERS.
  *
- * Idle producers are spilled to files (storage/producers/spill.h), on every replica and during startup. While the spills are behind,
+ * Idle producers and aborted transactions are spilled to files (storage/producers/), on every replica and during startup. While the spills are behind,
  * plog_has_room() is false for logs with several producers. What cannot be spilled is limited by plog_admits_producer().
  * Everything runs on the log's core. There are no callbacks: after ERR_AGAIN, call again a little later.
  */
@@ -19,7 +19,7 @@ void plog_expire_producers(struct plog *l, int64_t before_ms);
 enum plog_export { PLOG_EXPORT_FOR_REPLICA, PLOG_EXPORT_FOR_BUCKET, PLOG_EXPORT_COUNT };
 
 /* Appends a producers_snapshot() as of the committed `offset`, which includes spilled producers. If there are too many, the longest
- * idle ones are left out with a warning. Returns ERR_AGAIN while files are being read. */
+ * idle ones are left out as forgotten. Returns ERR_AGAIN while files are being read. */
 enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t offset,
                                struct buf *out);
 
@@ -32,9 +32,10 @@ struct log_spill {
     size_t count_at_open;  /* producers left in memory by the last spill of startup */
     /* No spill starts before this time, because the last spill failed or had nothing to write. */
     uint64_t write_after_us;
-    int32_t files_on_disk;   /* number of spill files, including unlisted files */
-    bool has_failed;         /* the last spill failed */
-    struct spill_work *work; /* NULL if the log has nothing to do */
+    int32_t files_on_disk;     /* number of spill files, including unlisted files */
+    bool has_failed;           /* the last spill failed */
+    struct aborted_poll *poll; /* see plog_aborted_poll(); may be NULL */
+    struct spill_work *work;   /* NULL if the log has nothing to do */
 };
 
 struct store_spill {
@@ -47,6 +48,10 @@ struct store_spill {
     uint64_t quiet_until_us; /* warnings are suppressed until this time */
 };
 
+/* Returns a number that changes when the log is truncated, reset or compacted, or when a spill file is dropped from its list. */
+uint64_t spill_version(const struct plog *l);
+/* Limits the log lines about spill files to one a minute. */
+bool spill_may_warn(struct store *s);
 /* Call after the log's producer state has changed. */
 void spill_count(struct plog *l);
 /* Call after l->checkpoint or flushing_bytes has changed. */

@@ -218,16 +218,11 @@ static bool admit(struct append *a, struct partition *p)
     return false;
 }
 
-/* False: there is no room, nothing happened. Otherwise the append is answered or waits for the disk. */
-static bool try_append(struct append *a, struct partition *p)
+/* False: the append was refused, or is a duplicate. */
+static bool is_next_in_sequence(struct append *a, struct partition *p)
 {
     struct producer_duplicate old;
-    struct plog_appended at;
 
-    if (a->unverified) {
-        append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
-        return true;
-    }
     switch (check_sequence(a, p, &old)) {
     case PRODUCER_APPEND:
         break;
@@ -236,12 +231,34 @@ static bool try_append(struct append *a, struct partition *p)
         a->last_offset = old.last_offset;
         a->log_append_time_ms = old.timestamp;
         appended(a, p);
-        return true;
+        return false;
     case PRODUCER_OUT_OF_ORDER:
         refuse(a, p, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
-        return true;
+        return false;
+    case PRODUCER_FORGOTTEN: /* retriable, because another leader may know, and the batch may be stored */
+        finish_with_message(a, KAFKA_NOT_ENOUGH_REPLICAS,
+                            "The partition has lost the state of this producer, and cannot tell "
+                            "whether it already has this batch. "
+                            "Send it with a current timestamp, or lower producer.id.expiration.ms; "
+                            "either may store it twice.");
+        return false;
     case PRODUCER_FENCED:
         refuse(a, p, KAFKA_INVALID_PRODUCER_EPOCH);
+        return false;
+    }
+    return true;
+}
+
+/* False: there is no room, nothing happened. Otherwise the append is answered or waits for the disk. */
+static bool try_append(struct append *a, struct partition *p)
+{
+    struct plog_appended at;
+
+    if (a->unverified) {
+        append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
+        return true;
+    }
+    if (!is_next_in_sequence(a, p)) {
         return true;
     }
     if (comes_too_early(a, p)) {

@@ -247,16 +247,13 @@ static void refuse_unexplained_gap(struct partition_read *r)
     }
 }
 
-static bool start_local(struct partition_read *r)
+static bool read_local(struct partition_read *r)
 {
-    const struct transactions *t = partition_transactions(r->partition);
     struct plog_read *read = &r->read;
 
-    read->offset = read->next_offset;
     if (r->committed) {
-        read->offset_end =
-            transactions_read_end(t, read->offset, read->offset_end, ABORTED_PER_READ);
-        read->err = transactions_aborted(t, read->offset, read->offset_end, &r->aborted);
+        read->offset_end = r->lookup.end;
+        read->err = r->lookup.err;
     }
     if (read->err == OK && !plog_read_start(read)) {
         return false;
@@ -264,6 +261,35 @@ static bool start_local(struct partition_read *r)
     refuse_unexplained_gap(r);
     read->offset = r->offset;
     return true;
+}
+
+static void aborted_found(struct aborted_lookup *k)
+{
+    struct partition_read *r = CONTAINER_OF(k, struct partition_read, lookup);
+
+    if (is_remote_offset(r->partition, k->from)) {
+        k->err = ERR_LIMIT; /* the local start has moved meanwhile, so the reader must try again */
+    }
+    if (read_local(r)) {
+        r->done(r);
+    }
+}
+
+static bool start_local(struct partition_read *r)
+{
+    r->read.offset = r->read.next_offset;
+    if (r->committed) {
+        buf_reset(&r->aborted);
+        r->lookup = (struct aborted_lookup){.from = r->read.offset,
+                                            .end = r->read.offset_end,
+                                            .count_max = ABORTED_PER_READ,
+                                            .out = &r->aborted,
+                                            .done = aborted_found};
+        if (!plog_aborted_start(r->partition->log, &r->lookup)) {
+            return false;
+        }
+    }
+    return read_local(r);
 }
 
 /* Tries the read once. Returns true if the read has finished. */
@@ -330,6 +356,7 @@ bool partition_read_start(struct partition *p, struct partition_read *r)
 
 void partition_read_release(struct partition_read *r)
 {
+    plog_aborted_cancel(&r->lookup);
     remote_wait_cancel(r->partition->core, &r->wait);
     if (r->is_remote) {
         r->read.range_count = 0;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/partition/remote_log.h"
+#include "storage/plog_aborted.h"
 
 /* One read. The caller sets the fields before the results, zeroes the rest, and keeps the struct and the partition alive until it
  * releases the read. */
@@ -26,6 +27,7 @@ struct partition_read {
     int64_t offset;
     size_t download_bytes;
     struct remote_wait wait;
+    struct aborted_lookup lookup;
     uint8_t *copy;
 };
 

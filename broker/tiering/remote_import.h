@@ -35,9 +35,12 @@ struct remote_import {
     struct batch_header local; /* the log's last batch before common_end */
 
     /* State for cut_transactions.c and uploaded_sequences.c. */
-    struct buf last_batches; /* struct producer_batch */
-    int64_t sequences_from;  /* objects from this offset on are searched for last_batches */
-    bool may_be_foreign;     /* another cluster may have uploaded those objects */
+    struct buf last_batches;  /* struct producer_batch */
+    struct forgotten omitted; /* the uploaded batches that last_batches lacks */
+    int64_t
+        untimed_end; /* the timestamps of the objects below this offset must be added to `omitted` */
+    int64_t sequences_from; /* objects from this offset on are searched for last_batches */
+    bool may_be_foreign;    /* another cluster may have uploaded those objects */
     ARRAY_OF(struct batch_end_transaction) open; /* the transactions without a marker so far */
     size_t entry; /* the index in `list` of the next object to search */
     enum err err;

@@ -7,6 +7,8 @@
  * Version 3 always has closed_end, and then a string with these fields for each producer's last batches:
  *
  *     producer id i64, base offset i64, base sequence i32, last offset delta i32, epoch i16
+ *
+ * If producers are left out, a last entry has their bounds (storage/producers/forgotten.h): id_max, timestamp_max, has_copies, 0, -1.
  */
 #include "broker/tiering/remote_manifest.h"
 
@@ -169,8 +171,16 @@ enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remo
 enum err remote_manifest_encode_producers(const struct producers *p, int64_t end, struct buf *out)
 {
     _Static_assert(BATCH_BYTES <= sizeof(struct producer_batch), "batches are encoded in place");
+    struct forgotten omitted;
+
     buf_reset(out);
-    TRY(producers_last_batches(p, end, out));
+    TRY(producers_last_batches(p, end, REMOTE_MANIFEST_BATCHES_MAX, out, &omitted));
+    if (omitted.end > 0) {
+        const struct producer_batch bounds = {omitted.id_max, omitted.timestamp_max,
+                                              omitted.has_copies, 0, -1};
+
+        TRY(buf_add(out, (struct bytes){(const uint8_t *)&bounds, sizeof(bounds)}));
+    }
     size_t count = out->len / sizeof(struct producer_batch);
 
     for (size_t i = 0; i < count; i++) {
@@ -202,4 +212,19 @@ bool remote_manifest_next_batch(struct bytes *rest, struct producer_batch *out)
     out->epoch = wire_i16(&r);
     *rest = bytes_slice(*rest, BATCH_BYTES, rest->len);
     return true;
+}
+
+struct forgotten remote_manifest_omitted(const struct remote_manifest *m)
+{
+    struct producer_batch b;
+
+    for (struct bytes rest = m->producers; remote_manifest_next_batch(&rest, &b);) {
+        if (b.epoch < 0) {
+            return (struct forgotten){.end = m->range.end,
+                                      .id_max = b.producer_id,
+                                      .timestamp_max = b.base_offset,
+                                      .has_copies = b.base_sequence != 0};
+        }
+    }
+    return (struct forgotten){0};
 }

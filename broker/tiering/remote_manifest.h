@@ -9,9 +9,10 @@
 #include "base/arena.h"
 #include "broker/image/image.h"
 #include "broker/tiering/remote_layout.h"
+#include "storage/producers/forgotten.h"
 #include "storage/producers/producers.h"
 
-enum { REMOTE_MANIFEST_BYTES_MAX = 2 << 20 }; /* enough for all producers that a log remembers */
+enum { REMOTE_MANIFEST_BYTES_MAX = 2 << 20, REMOTE_MANIFEST_BATCHES_MAX = 50000 };
 
 /* What the bucket holds of a partition. */
 struct remote_range {
@@ -46,6 +47,8 @@ enum err remote_manifest_encode_producers(const struct producers *p, int64_t end
 /* Takes the first batch off remote_manifest.producers. The batch is untrusted. Returns false if
  * there is none. */
 bool remote_manifest_next_batch(struct bytes *rest, struct producer_batch *out);
+/* Returns the bounds of the producers that the manifest leaves out, without append_ms. */
+struct forgotten remote_manifest_omitted(const struct remote_manifest *m);
 /* A checksum of what a manifest would say about the topic. It is never 0. */
 uint32_t remote_manifest_topic_crc(const struct image_topic *topic);
 

@@ -7,10 +7,12 @@
  */
 #include "broker/tiering/remote_put.h"
 
+#include "storage/plog_aborted.h"
 #include "storage/producers/transactions.h"
 #include "storage/retention.h"
 #include "storage/store.h"
 
+enum { LOOKUP_WAIT_US = 5 * US_PER_MS };
 enum { READ_BYTES = 1 << 20 };
 
 /* ---- when ---- */
@@ -112,7 +114,7 @@ static void move_closed_end(struct tiered_session *s, const struct remote_writer
 }
 
 static remote_step read_more, read_done, uploaded;
-static void finish_object(struct remote_put *put);
+static void finish_object(struct remote_job *j);
 
 static void start(struct remote_job *j)
 {
@@ -181,28 +183,32 @@ static void read_done(struct remote_job *j)
                w->summary.end_offset < t->session->upload_end) {
         remote_job_sleep(j, 0, read_more); /* let requests run between the copies */
     } else if (w->summary.end_offset > w->summary.base_offset) {
-        finish_object(put);
+        finish_object(j);
     } else {
         remote_job_fail(j, "the next batch reaches beyond the last stable offset");
     }
 }
 
-static void finish_object(struct remote_put *put)
+static void finish_object(struct remote_job *j)
 {
+    struct remote_put *put = (struct remote_put *)j;
     struct tiered_log *t = put->job.log;
     const struct partition *p = t->partition;
     const struct remote_summary *summary = &put->writer.summary;
     struct buf aborted;
 
     buf_init(&aborted, REMOTE_OBJECT_BYTES_MAX);
-    enum err e = transactions_aborted(partition_transactions(p), summary->base_offset,
-                                      summary->end_offset, &aborted);
+    enum err e = plog_aborted_poll(p->log, summary->base_offset, summary->end_offset, &aborted);
     int64_t append_ms = plog_stamp_at(p->log, summary->end_offset - 1).append_ms;
 
     put->entry.append_ms = MAX(expiry_stamp_checked(store_now(p->core->store), append_ms), 0);
     put->entry.id = (uint32_t)env_random(p->core->env);
     put->entry.previous_id = t->session->next.range.last_id;
-    if (e == OK) {
+    if (summary->end_offset <= plog_start(p->log)) {
+        remote_job_succeed(j); /* trimmed meanwhile */
+    } else if (e == ERR_AGAIN) {
+        remote_job_sleep(j, LOOKUP_WAIT_US, finish_object);
+    } else if (e == OK) {
         remote_put_start(put, &aborted, uploaded);
     } else {
         remote_job_fail(&put->job, err_cause(e));

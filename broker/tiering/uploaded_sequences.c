@@ -3,6 +3,7 @@
  * A producer may retry a batch that was uploaded, or continue after one. So the empty batches that fill the gap repeat the offsets and
  * sequence numbers of each producer's last batches, and every replica learns them from its log. The newest manifest lists those batches.
  * Objects are searched only if they are newer than the manifest, or if the manifest has no such list.
+ * If some batches are left out, one more empty batch has their bounds, so that the replicas refuse their retries.
  * An uploaded transaction has ended, so its batches are not retried.
  */
 #include "broker/tiering/remote_import.h"
@@ -20,8 +21,8 @@
 
 enum {
     SEARCH_BYTES_MAX = 1 << 30,
-    RESTORE_SEARCH_BYTES_MAX = 64 << 20,         /* a restore searches every partition */
-    BATCHES_MAX = 10000 * PRODUCER_BATCHES_SENT, /* the most batches that a log remembers */
+    RESTORE_SEARCH_BYTES_MAX = 64 << 20, /* a restore searches every partition */
+    BATCHES_MAX = REMOTE_MANIFEST_BATCHES_MAX,
 };
 
 static int64_t end_of(const struct producer_batch *b)
@@ -44,9 +45,27 @@ static int by_producer(const void *a, const void *b)
                                             : by_offset(a, b);
 }
 
-/* Keeps only the last batches of each producer, sorts them by offset, and returns their number. */
-static size_t keep_last(struct buf *batches)
+/* Returns a bound on the clients' timestamps in the objects that begin below `end`. */
+static int64_t latest_timestamp(const struct remote_import *im, int64_t end)
 {
+    int64_t latest = 0;
+
+    for (size_t i = 0; i < im->list.count && im->list.at[i].summary.base_offset < end; i++) {
+        latest = MAX(latest, im->list.at[i].summary.max_timestamp);
+    }
+    return latest;
+}
+
+static void omit(struct remote_import *im, int64_t id_max, int64_t end)
+{
+    forgotten_add(&im->omitted, forgotten_producer(id_max, end, 0, 0));
+    im->untimed_end = MAX(im->untimed_end, end);
+}
+
+/* Keeps only the last batches of each producer, sorts them by offset, and returns their number. */
+static size_t keep_last(struct remote_import *im)
+{
+    struct buf *batches = &im->last_batches;
     struct producer_batch *at = (struct producer_batch *)(void *)batches->at;
     size_t count = batches->len / sizeof(*at), kept = 0;
 
@@ -62,6 +81,9 @@ static size_t keep_last(struct buf *batches)
     }
     qsort(at, kept, sizeof(*at), by_offset);
     count = MIN(kept, (size_t)BATCHES_MAX);
+    for (size_t i = 0; i < kept - count; i++) {
+        omit(im, at[i].producer_id, end_of(&at[i]));
+    }
     batches->len = count * sizeof(*at);
     memmove(at, at + kept - count, batches->len);
     return count;
@@ -84,6 +106,14 @@ static bool is_ambiguous(const struct remote_import *im, int64_t producer_id)
                : im->may_be_foreign && producer_id < PRODUCER_ID_RANDOM_MIN;
 }
 
+/* Timestamps tell the retries of such producers from the batches of new ones. That does not work for the broker's own producers. */
+static void omit_ambiguous(struct remote_import *im, int64_t id_max, int64_t end)
+{
+    if (id_max >= 0 && id_max < COPY_RANGE_PRODUCER_MIN) {
+        omit(im, id_max, end);
+    }
+}
+
 static void add_batch(struct remote_import *im, struct producer_batch b, int64_t end)
 {
     int64_t restored_end = restored_start_due(im->scan.job.log->partition);
@@ -91,11 +121,15 @@ static void add_batch(struct remote_import *im, struct producer_batch b, int64_t
     end = restored_end != 0 ? MIN(end, restored_end) : end;
     if (b.producer_id < 0 || b.epoch < 0 || b.base_sequence < 0 || b.last_offset_delta < 0 ||
         b.last_offset_delta == INT32_MAX || b.base_offset < im->sequences_from ||
-        b.base_offset >= end - b.last_offset_delta || is_ambiguous(im, b.producer_id)) {
+        b.base_offset >= end - b.last_offset_delta) {
+        return;
+    }
+    if (is_ambiguous(im, b.producer_id)) {
+        omit_ambiguous(im, b.producer_id, end);
         return;
     }
     if (im->last_batches.len / sizeof(b) == 2 * (size_t)BATCHES_MAX) {
-        (void)keep_last(&im->last_batches);
+        (void)keep_last(im);
     }
     im->err = buf_add(&im->last_batches, (struct bytes){(const uint8_t *)&b, sizeof(b)});
 }
@@ -134,6 +168,28 @@ static enum err add_empty(struct buf *out, int64_t offset, const struct producer
     h.crc = batch_crc(batch);
     batch_header_write(room, &h);
     return buf_add(out, batch);
+}
+
+/* Adds the batch with the bounds of the omitted batches at *offset, if there are any, and if that offset is below `end`. Each omitted
+ * batch of the gap leaves such a free offset. */
+static enum err add_omitted(struct remote_import *im, int64_t *offset, int64_t end)
+{
+    uint8_t room[BATCH_HEADER_BYTES];
+    struct bytes batch = {room, sizeof(room)};
+    struct batch_header h;
+
+    if (im->omitted.end <= *offset || *offset >= end) {
+        return OK;
+    }
+    batch_empty_write(room, *offset, *offset + 1);
+    TRY(batch_header_read(batch, &h));
+    forgotten_to_header(&im->omitted, &h);
+    batch_header_write(room, &h);
+    h.crc = batch_crc(batch);
+    batch_header_write(room, &h);
+    im->omitted = (struct forgotten){0};
+    ++*offset;
+    return buf_add(&im->scan.job.log->session->sequences, batch);
 }
 
 static remote_step manifest_read, scan_next;
@@ -182,6 +238,8 @@ static void manifest_read(struct remote_job *j)
         while (im->err == OK && remote_manifest_next_batch(&m.producers, &b)) {
             add_batch(im, b, m.range.end);
         }
+        forgotten_add(&im->omitted, remote_manifest_omitted(&m));
+        omit_ambiguous(im, m.producers.at == NULL ? m.range.producer_id_max : -1, m.range.end);
         im->sequences_from = MAX(im->sequences_from, m.range.end);
     }
     search_objects(im);
@@ -198,11 +256,13 @@ static void search_objects(struct remote_import *im)
         left -= im->list.at[--im->entry].summary.data_bytes;
     }
     if (im->entry > first) {
+        const int64_t end = im->list.at[im->entry].summary.base_offset;
+
+        omit(im, im->state.range.producer_id_max, end);
+        omit(im, MIN(im->state.range.producer_id_max, COPY_RANGE_PRODUCER_MIN - 1), end);
         log_warn(
-            "the manifest lists no producers, so a retry of a batch before this offset would be "
-            "stored twice; restart idempotent producers",
-            "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
-            im->list.at[im->entry].summary.base_offset);
+            "the manifest lists no producers, so a retry of a batch before this offset is refused",
+            "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition, end);
     }
     scan_next(&im->scan.job);
 }
@@ -217,16 +277,23 @@ static void scan_next(struct remote_job *j)
                           scan_next);
         return;
     }
-    size_t count = keep_last(&im->last_batches);
+    size_t count = keep_last(im);
     const struct producer_batch *kept = (const void *)im->last_batches.at;
     int64_t offset = im->common_end;
 
+    im->omitted.timestamp_max =
+        MAX(im->omitted.timestamp_max, latest_timestamp(im, im->untimed_end));
     for (size_t i = 0; i < count && im->err == OK; i++) {
-        if (kept[i].base_offset >= offset) {
+        im->err = add_omitted(im, &offset, kept[i].base_offset);
+        if (im->err == OK && kept[i].base_offset >= offset) {
             im->err = add_empty(&t->session->sequences, offset, &kept[i]);
             offset = end_of(&kept[i]);
         }
     }
+    const int64_t restored_end = restored_start_due(t->partition);
+
+    im->err = im->err == OK ? add_omitted(im, &offset, restored_end != 0 ? restored_end : INT64_MAX)
+                            : im->err;
     if (im->err == OK) {
         im->after_step(j);
     } else {

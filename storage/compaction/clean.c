@@ -77,7 +77,7 @@ void clean_deinit(struct cleaning *c)
     buf_deinit(&c->records);
     buf_deinit(&c->rebased);
     mem_free(c->sources);
-    mem_free(c->spilled.at);
+    clean_spilled_deinit(&c->spilled);
     *c = (struct cleaning){.out_file = -1};
 }
 
@@ -142,6 +142,14 @@ static enum err look_at_next(const struct key_map *map, struct record_reader *re
     return e == OK || e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch has malformed records");
 }
 
+static enum err load_aborted(struct cleaning *c, const struct batch *b)
+{
+    return c->trims || !batch_is_transactional(&b->header)
+               ? OK
+               : clean_transactions_seek(&c->transactions, c->env, c->dir, &c->spilled.files,
+                                         b->header.base_offset);
+}
+
 /* -- the map -- */
 
 static enum err map_batch(struct cleaning *c, const struct batch *b, bool *full)
@@ -151,6 +159,7 @@ static enum err map_batch(struct cleaning *c, const struct batch *b, bool *full)
     struct bytes records;
     int count = 1;
 
+    TRY(load_aborted(c, b));
     *full = false;
     if (batch_is_control(&b->header) || b->header.record_count == 0 ||
         clean_is_aborted(&c->transactions, &b->header)) {
@@ -384,7 +393,8 @@ static bool is_remembered(const struct cleaning *c, const struct batch_header *h
     size_t count = c->remembered.len / sizeof(*offsets);
     size_t at = LOWER_BOUND(i, count, offsets[i] < wanted);
 
-    return at < count && offsets[at] == wanted && batch_has_producer(h);
+    return batch_has_producer(h) &&
+           ((at < count && offsets[at] == wanted) || clean_spilled_has(&c->spilled, h));
 }
 
 /* -- which records stay -- */
@@ -606,6 +616,7 @@ static enum err clean_batch(struct cleaning *c, const struct batch *b)
     if (b->header.base_offset >= c->clean_to) {
         return emit_whole(c, b);
     }
+    TRY(load_aborted(c, b));
     return batch_is_control(&b->header) ? clean_control(c, b) : clean_records(c, b);
 }
 
@@ -694,7 +705,8 @@ enum err clean_step(struct cleaning *c, enum clean_next *next)
 {
     *next = CLEAN_MORE;
     c->step_bytes = 0;
-    TRY(spill_files_add_offsets(c->env, c->dir, &c->spilled, &c->remembered));
-    c->spilled.len = 0;
+    if (c->spilled.read_count < c->spilled.files.len) {
+        return clean_spilled_read(&c->spilled, c->env, c->dir);
+    }
     return c->mapped ? write_some(c, next) : map_some(c);
 }

@@ -8,9 +8,9 @@
 #pragma once
 
 #include "base/env.h"
+#include "storage/compaction/clean_spilled.h"
 #include "storage/compaction/clean_transactions.h"
 #include "storage/compaction/key_map.h"
-#include "storage/producers/spill.h"
 #include "storage/storage_internal.h"
 
 struct compression;
@@ -49,8 +49,7 @@ struct cleaning {
     uint64_t secret[2];
     /* Sorted int64_t last offsets of the batches that producer state refers to. They are kept even if emptied. */
     struct buf remembered;
-    /* The first step adds the batches of spilled producers to `remembered`. */
-    struct spill_files spilled;
+    struct clean_spilled spilled;
 
     struct clean_transactions transactions;
     bool trims; /* set by clean_trim() */

@@ -16,6 +16,7 @@ void clean_transactions_init(struct clean_transactions *x)
 {
     *x = (struct clean_transactions){0};
     buf_init(&x->aborted, ABORTED_BYTES_MAX);
+    buf_init(&x->spilled, ABORTED_BYTES_MAX);
     buf_init(&x->gone, ABORTED_BYTES_MAX);
 }
 
@@ -27,17 +28,28 @@ void clean_transactions_deinit(struct clean_transactions *x)
     }
     map_deinit(&x->left);
     buf_deinit(&x->aborted);
+    buf_deinit(&x->spilled);
     buf_deinit(&x->gone);
 }
 
-bool clean_is_aborted(const struct clean_transactions *x, const struct batch_header *h)
+enum err clean_transactions_seek(struct clean_transactions *x, struct env *env, const char *dir,
+                                 const struct spill_files *files, int64_t offset)
 {
-    if (!batch_is_transactional(h) || batch_is_control(h)) {
-        return false;
+    if (offset >= x->spilled_from && offset < x->spilled_end) {
+        return OK;
     }
-    for (size_t i = aborted_find(&x->aborted, h->base_offset); i < aborted_count(&x->aborted);
-         i++) {
-        struct aborted_transaction a = aborted_at(&x->aborted, i);
+    x->spilled_from = offset;
+    x->spilled_end = aborted_files_step(files, offset);
+    buf_reset(&x->spilled);
+    const enum err e = aborted_files_read(env, dir, files, offset, x->spilled_end, &x->spilled);
+
+    return e == ERR_CORRUPT ? ERR_IO : e; /* the segments are intact */
+}
+
+static bool has_batch(const struct buf *list, const struct batch_header *h)
+{
+    for (size_t i = aborted_find(list, h->base_offset); i < aborted_count(list); i++) {
+        struct aborted_transaction a = aborted_at(list, i);
 
         if (a.producer_id == h->producer_id && a.first_offset <= h->base_offset) {
             return true;
@@ -47,6 +59,19 @@ bool clean_is_aborted(const struct clean_transactions *x, const struct batch_hea
         }
     }
     return false;
+}
+
+static bool has_marker(const struct buf *list, int64_t offset)
+{
+    const size_t i = aborted_find(list, offset);
+
+    return i < aborted_count(list) && aborted_at(list, i).last_offset == offset;
+}
+
+bool clean_is_aborted(const struct clean_transactions *x, const struct batch_header *h)
+{
+    return batch_is_transactional(h) && !batch_is_control(h) &&
+           (has_batch(&x->spilled, h) || has_batch(&x->aborted, h));
 }
 
 static bool has_id(const struct map_link *link, const void *id)
@@ -78,9 +103,8 @@ enum err clean_kept(struct clean_transactions *x, const struct batch_header *h)
 enum err clean_marker(struct clean_transactions *x, const struct batch_header *h, bool *needed)
 {
     struct map_link *link = map_find(&x->left, hash_of(h->producer_id), has_id, &h->producer_id);
-    size_t i = aborted_find(&x->aborted, h->base_offset);
     bool aborted =
-        i < aborted_count(&x->aborted) && aborted_at(&x->aborted, i).last_offset == h->base_offset;
+        has_marker(&x->spilled, h->base_offset) || has_marker(&x->aborted, h->base_offset);
 
     *needed = link != NULL || aborted || x->keeps_markers;
     if (link != NULL) {

@@ -246,6 +246,9 @@ static enum err swap(struct plog *l, struct compaction *x)
     x->bytes_after += group->bytes;
     transactions_forget_aborted(producers_transactions(l->producers),
                                 buf_view(&x->cleaning.transactions.gone));
+    if (x->cleaning.transactions.gone.len > 0) {
+        aborted_spill_compacted(l->producers, MIN(group->name.end, x->cleaning.clean_to));
+    }
     buf_reset(&x->cleaning.transactions.gone);
     l->clean_to = MAX(l->clean_to, MIN(group->name.end, x->cleaning.clean_to));
     l->must_checkpoint = true;
@@ -400,7 +403,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     to->secret[0] = env_random(env);
     to->secret[1] = env_random(env);
     TRY(producers_remembered(l->producers, &to->remembered));
-    TRY(producers_files(l->producers, &to->spilled));
+    TRY(producers_files(l->producers, &to->spilled.files));
     to->transactions.keeps_markers = l->must_checkpoint || c->keeps_ends;
     to->keeps_old = c->keeps_ends;
     if (v->trims) {

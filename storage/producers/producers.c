@@ -56,6 +56,7 @@ void producers_free(struct producers *p)
     transactions_free(p->transactions);
     map_deinit(&p->by_id);
     mem_free(p->files.at);
+    mem_free(p->aborted_files.at);
     mem_free(p->absent.at);
     mem_free(p);
 }
@@ -148,12 +149,12 @@ static enum producer_verdict check_range(const struct producer_entry *one,
                                                                      : PRODUCER_OUT_OF_ORDER;
 }
 
-enum producer_verdict producers_check(const struct producers *p, const struct batch_header *header,
-                                      struct producer_duplicate *duplicate)
+/* `one` is NULL if the producer is unknown. */
+static enum producer_verdict check_entry(const struct producers *p,
+                                         const struct producer_entry *one,
+                                         const struct batch_header *header,
+                                         struct producer_duplicate *duplicate)
 {
-    const struct producer_entry *one =
-        batch_has_producer(header) ? producer_find(p, header->producer_id) : NULL;
-
     if (!has_sequence(one) && refused_before(&p->refused, header) &&
         copy_range_first(header->producer_id, header->base_sequence) < 0) {
         return PRODUCER_OUT_OF_ORDER;
@@ -193,6 +194,38 @@ enum producer_verdict producers_check(const struct producers *p, const struct ba
     return header->base_sequence == expected ? PRODUCER_APPEND : PRODUCER_OUT_OF_ORDER;
 }
 
+/* True if none of the producer's last `count` batches can be forgotten. A pinned producer has its newest batch in memory. */
+static bool has_last_batches(const struct producers *p, const struct producer_entry *one, int count)
+{
+    if (!has_sequence(one)) {
+        return false;
+    }
+    return (one->count >= count &&
+            one->batches[one->count - count].last_offset >= p->forgotten.end) ||
+           copy_range_first(one->id, one->batches[one->count - 1].last_sequence) >= 0 ||
+           transactions_begun_at(p->transactions, one->id) >= 0;
+}
+
+enum producer_verdict producers_check(const struct producers *p, const struct batch_header *header,
+                                      struct producer_duplicate *duplicate)
+{
+    if (header->producer_id == FORGOTTEN_PRODUCER_ID) {
+        return PRODUCER_FENCED;
+    }
+    const struct producer_entry *one =
+        batch_has_producer(header) ? producer_find(p, header->producer_id) : NULL;
+    const enum producer_verdict verdict = check_entry(p, one, header, duplicate);
+
+    if (p->forgotten.end == 0 || verdict == PRODUCER_DUPLICATE || verdict == PRODUCER_FENCED ||
+        !forgotten_may_repeat(&p->forgotten, header)) {
+        return verdict;
+    }
+    /* PRODUCER_OUT_OF_ORDER must be certain too, because a client then sends the batch again under a new epoch. */
+    return has_last_batches(p, one, verdict == PRODUCER_APPEND ? 1 : PRODUCER_BATCHES_SENT)
+               ? verdict
+               : PRODUCER_FORGOTTEN;
+}
+
 /* Behind the others; the oldest falls off when there is no room. */
 void producer_keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch)
 {
@@ -227,9 +260,10 @@ static struct producer_entry *touch(struct producers *p, const struct batch_head
 {
     struct producer_entry *one = producer_find(p, header->producer_id);
 
-    *known = one != NULL && batch_last_offset(header) <= one->batches[one->count - 1].last_offset;
+    *known = one == NULL ? header->producer_id == FORGOTTEN_PRODUCER_ID
+                         : batch_last_offset(header) <= one->batches[one->count - 1].last_offset;
     if (*known) {
-        return NULL; /* from the snapshot */
+        return NULL; /* from the snapshot, or not a producer */
     }
     if (one == NULL) {
         one = producer_remember(p, header->producer_id);
@@ -252,6 +286,14 @@ enum err producers_add(struct producers *p, const struct batch_header *header,
 
     if (!batch_has_producer(header) || batch_is_control(header)) {
         return OK;
+    }
+    if (header->producer_id == FORGOTTEN_PRODUCER_ID && header->record_count == 0) {
+        forgotten_add(&p->forgotten, forgotten_from_header(header, append_time_ms));
+    }
+    /* With LogAppendTime, the kept batch does not have the client's timestamp. */
+    if ((header->attributes & (BATCH_LOG_APPEND_TIME | BATCH_DELETE_HORIZON)) ==
+        BATCH_LOG_APPEND_TIME) {
+        spill_note_skew(p, header->base_timestamp, append_time_ms);
     }
     if (batch_is_transactional(header)) {
         TRY(transactions_add(p->transactions, header));
@@ -368,27 +410,66 @@ void producers_visit(const struct producers *p,
     }
 }
 
-enum err producers_last_batches(const struct producers *p, int64_t end, struct buf *out)
-{
-    list_for_each (&p->by_age, link) {
-        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+/* The arguments of producers_last_batches(). */
+struct listing {
+    int64_t end;
+    size_t room; /* in batches */
+    struct buf *out;
+    struct forgotten *omitted;
+};
 
-        if (one->coordinator_epoch >= 0 || transactions_begun_at(p->transactions, one->id) >= 0) {
+static enum err list_batches(const struct producers *p, const struct producer_entry *one,
+                             struct listing *l)
+{
+    /* A forgotten batch may be newer than the known ones, which then must not pass for the producer's last. */
+    const bool is_omitted =
+        l->room < PRODUCER_BATCHES_SENT ||
+        (forgotten_has_id(&p->forgotten, one->id) && !has_last_batches(p, one, 1));
+
+    for (int i = one->count - 1, left = PRODUCER_BATCHES_SENT; i >= 0 && left > 0; i--) {
+        const struct kept_batch *b = &one->batches[i];
+
+        if (b->last_offset >= l->end || b->last_sequence < 0) {
             continue;
         }
-        for (int i = one->count - 1, left = PRODUCER_BATCHES_SENT; i >= 0 && left > 0; i--) {
-            const struct kept_batch *b = &one->batches[i];
+        left--;
+        if (is_omitted) {
+            const int64_t timestamp =
+                MAX(b->timestamp, producers_client_time(p, one->append_time_ms));
 
-            if (b->last_offset < end && b->last_sequence >= 0) {
-                const struct producer_batch batch = {
-                    .producer_id = one->id,
-                    .base_offset = b->last_offset - b->offset_delta,
-                    .base_sequence = (b->last_sequence - b->offset_delta) & INT32_MAX,
-                    .last_offset_delta = b->offset_delta,
-                    .epoch = one->epochs[i]};
+            forgotten_add(l->omitted, forgotten_producer(one->id, b->last_offset + 1, timestamp,
+                                                         one->append_time_ms));
+            continue;
+        }
+        const struct producer_batch batch = {.producer_id = one->id,
+                                             .base_offset = b->last_offset - b->offset_delta,
+                                             .base_sequence =
+                                                 (b->last_sequence - b->offset_delta) & INT32_MAX,
+                                             .last_offset_delta = b->offset_delta,
+                                             .epoch = one->epochs[i]};
 
-                TRY(buf_add(out, (struct bytes){(const uint8_t *)&batch, sizeof(batch)}));
-                left--;
+        TRY(buf_add(l->out, (struct bytes){(const uint8_t *)&batch, sizeof(batch)}));
+        l->room--;
+    }
+    return OK;
+}
+
+enum err producers_last_batches(const struct producers *p, int64_t end, size_t count_max,
+                                struct buf *out, struct forgotten *omitted)
+{
+    struct listing l = {end, count_max, out, omitted};
+
+    *omitted = p->forgotten;
+    /* The marks of copies come first, because they are needed much longer. */
+    for (int copies = 1; copies >= 0; copies--) {
+        for (const struct list_link *link = p->by_age.head.prev; link != &p->by_age.head;
+             link = link->prev) {
+            const struct producer_entry *one =
+                CONTAINER_OF(link, const struct producer_entry, by_age);
+
+            if ((one->id >= COPY_RANGE_PRODUCER_MIN) == copies && one->coordinator_epoch < 0 &&
+                transactions_begun_at(p->transactions, one->id) < 0) {
+                TRY(list_batches(p, one, &l));
             }
         }
     }
@@ -455,6 +536,7 @@ void producers_expire(struct producers *p, int64_t before_ms, int max)
 void producers_clear(struct producers *p)
 {
     transactions_clear(p->transactions);
+    p->aborted_files.len = 0;
     refused_clear(&p->refused);
     producers_forget_sequences(p);
 }
@@ -462,6 +544,8 @@ void producers_clear(struct producers *p)
 void producers_forget_sequences(struct producers *p)
 {
     producers_forget_files(p);
+    p->forgotten = (struct forgotten){0};
+    p->skew_ms = p->skew_seen_ms = 0;
     list_for_each (&p->by_age, link) {
         producer_forget(p, CONTAINER_OF(link, struct producer_entry, by_age));
     }
@@ -475,7 +559,8 @@ size_t producers_count(const struct producers *p)
 size_t producers_bytes(const struct producers *p)
 {
     return p->by_age.len * (sizeof(struct producer_entry) + sizeof(struct map_link *)) +
-           (size_t)p->files.len * sizeof(struct spill_file) + transactions_bytes(p->transactions);
+           (size_t)producers_file_count(p) * sizeof(struct spill_file) +
+           transactions_bytes(p->transactions);
 }
 
 enum err producers_remembered(const struct producers *p, struct buf *out)

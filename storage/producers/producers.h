@@ -17,6 +17,7 @@
 #include "protocol/record_batch.h"
 #include "storage/producers/transactions.h"
 
+struct forgotten;
 struct producers;
 
 /* A producer has up to five batches on their way. Twice as many are kept: when another replica takes over, those that were
@@ -28,6 +29,7 @@ enum producer_verdict {
     PRODUCER_DUPLICATE,    /* one of the last five: answer with its offset and timestamp */
     PRODUCER_OUT_OF_ORDER, /* OUT_OF_ORDER_SEQUENCE_NUMBER (45) */
     PRODUCER_FENCED,       /* INVALID_PRODUCER_EPOCH (47) */
+    PRODUCER_FORGOTTEN,    /* it may repeat a batch that the log has forgotten (forgotten.h) */
 };
 
 struct producer_duplicate {
@@ -92,8 +94,10 @@ struct producer_batch {
     int16_t epoch;
 };
 /* Appends the last PRODUCER_BATCHES_SENT batches (struct producer_batch) before offset `end` of each producer that does not use
- * transactions, in no particular order. ERR_NOMEM, ERR_LIMIT. */
-enum err producers_last_batches(const struct producers *p, int64_t end, struct buf *out);
+ * transactions, in no particular order. Beyond `count_max` batches, the longest idle producers are left out. *omitted gets the bounds of
+ * those and of the forgotten ones. ERR_NOMEM, ERR_LIMIT. */
+enum err producers_last_batches(const struct producers *p, int64_t end, size_t count_max,
+                                struct buf *out, struct forgotten *omitted);
 /* When the producer of the oldest open transaction wrote last, by the broker's clock; INT64_MAX: none is open. */
 int64_t producers_open_since_ms(const struct producers *p);
 /* Forgets everything that came from offset `end` on, a batch boundary. False: some producer lost all the

@@ -6,7 +6,7 @@
 #include "storage/producers/refused.h"
 #include "storage/producers/spill.h"
 
-enum { SPILL_FILES_MAX = 8192 };
+enum { SPILL_FILES_MAX = 8192, CLOCK_SKEW_MS = 2000 };
 
 /* The last sequence of a marker, when it is not known whether its epoch is new. */
 enum { ANY_FOLLOWS = -2 };
@@ -40,6 +40,12 @@ struct producers {
     struct refused refused;
     uint64_t seed;
 
+    struct forgotten forgotten;
+    /* How far the clients' timestamps were ahead of the append times, and when that last happened. It bounds the timestamps of batches
+     * that can no longer be read. Both are 0 if the difference never exceeded CLOCK_SKEW_MS. */
+    int64_t skew_ms, skew_seen_ms;
+
+    struct spill_files aborted_files;
     struct spill_files files;
     bool can_append; /* the next spill may append to the last file */
     /* Producer ids that are neither in memory nor in the spill files, oldest first. */
@@ -61,7 +67,24 @@ void producer_keep_batch(struct producer_entry *one, const struct kept_batch *b,
 
 /* Sets is_partial of a new entry. */
 void spill_note_new(struct producers *p, struct producer_entry *one);
+void spill_note_skew(struct producers *p, int64_t timestamp, int64_t append_time_ms);
 void spill_truncate(struct producers *p, int64_t end);
 void spill_expire(struct producers *p, int64_t before_ms);
 /* Rebuilds the hash table if most of its buckets are unused. */
 void producers_shrink(struct producers *p);
+/* Names a new file, and makes room for it in `files`. Returns ERR_LIMIT or ERR_NOMEM. */
+enum err spill_file_new(struct spill_files *files, uint64_t random, struct spill_file *out);
+
+/* -- defined in aborted_spill.c -- */
+
+/* Narrows aborted_files to the markers from `start` up to `end`. Also call it after adding a file. */
+void aborted_files_keep(struct producers *p, int64_t start, int64_t end);
+
+/* -- defined in transactions.c -- */
+
+/* The aborted transactions in memory. */
+const struct buf *transactions_aborted_list(const struct transactions *t);
+/* Frees the aborted transactions whose markers are below `end`. */
+void transactions_drop_aborted(struct transactions *t, int64_t end);
+/* Sets the number of aborted transactions in files, which count towards TRANSACTIONS_REMEMBERED_MAX. */
+void transactions_set_spilled(struct transactions *t, size_t count);

@@ -4,7 +4,7 @@
  *
  *          | at    | size | field                                                    |
  *          | 0     | 4    | magic "WPRD"                                             |
- *          | 4     | 2    | version: 2 with transactions or markers, else 1          |
+ *          | 4     | 2    | version: 2 with transactions or markers, else 1; or 3    |
  *          | 6     | 2    | how many of the first producers stand for spill files    |
  *          | 8     | 4    | producers that follow                                    |
  *          | 12    | 4    | CRC-32C of bytes 0..11 and of all from 16 on             |
@@ -24,7 +24,11 @@
  *          | ...   |      | transactions (transactions.c)                            |
  *
  *          A spill file (spill_file.h) has the form of a producer, so that a release without such files can read the snapshot after a
- *          rollback. The id is the file's number, and the timestamps of five batches hold its other fields.
+ *          rollback. The id is the file's number, and the timestamps of five batches hold its other fields. The bounds of forgotten
+ *          batches and the clock skew follow the files in the same way, as the producer FORGOTTEN_PRODUCER_ID, if there are any.
+ *
+ *          Version 3 has the layout of version 2. Release 0.2.0 rejects it, and rebuilds the state from the log instead. It is written
+ *          when the spill files have something that this release would have kept in memory.
  *
  *          Valid if and only if magic, version and CRC match, every field is as said, ids are unique and
  *          the bytes end there.
@@ -36,12 +40,16 @@
 enum {
     SNAPSHOT_VERSION = 1,
     SNAPSHOT_VERSION_TRANSACTIONS = 2,
+    SNAPSHOT_VERSION_NEEDS_FILES = 3,
     SNAPSHOT_HEADER_BYTES = 16,
     SNAPSHOT_CRC_AT = 12,
     SNAPSHOT_PRODUCER_BYTES = 18,
     SNAPSHOT_BATCH_BYTES = 26,
     SNAPSHOT_OLD_READER_MAX = 10000,
     SNAPSHOT_FILE_FIELDS = 5,
+    SNAPSHOT_FORGOTTEN_FIELDS = 6,
+    SNAPSHOT_FORGOTTEN_BYTES =
+        SNAPSHOT_PRODUCER_BYTES + SNAPSHOT_FORGOTTEN_FIELDS * SNAPSHOT_BATCH_BYTES,
     SNAPSHOT_FILE_BYTES = SNAPSHOT_PRODUCER_BYTES + SNAPSHOT_FILE_FIELDS * SNAPSHOT_BATCH_BYTES,
 };
 
@@ -72,16 +80,37 @@ static uint8_t *write_producer(uint8_t *to, const struct producer_entry *one)
     return to;
 }
 
-static uint8_t *write_file(uint8_t *to, const struct spill_file *f)
+/* Writes a producer whose batches have `fields` as their timestamps. */
+static uint8_t *write_fields(uint8_t *to, int64_t id, int64_t time_ms, const int64_t *fields,
+                             int count)
 {
-    const int64_t fields[SNAPSHOT_FILE_FIELDS] = {f->count, f->id_min, f->id_max, f->end,
-                                                  f->expired_before_ms};
-    struct producer_entry as = {.id = f->number, .append_time_ms = f->newest_ms};
+    struct producer_entry as = {.id = id, .append_time_ms = time_ms};
 
-    for (int i = 0; i < SNAPSHOT_FILE_FIELDS; i++) {
+    for (int i = 0; i < count; i++) {
         producer_keep_batch(&as, &(struct kept_batch){.last_offset = i, .timestamp = fields[i]}, 0);
     }
     return write_producer(to, &as);
+}
+
+static uint8_t *write_file(uint8_t *to, const struct spill_file *f)
+{
+    const int64_t fields[] = {f->count, f->id_min, f->id_max, f->end, f->expired_before_ms};
+
+    return write_fields(to, f->number, f->newest_ms, fields, SNAPSHOT_FILE_FIELDS);
+}
+
+static bool has_forgotten(const struct producers *p)
+{
+    return p->forgotten.end > 0 || p->skew_ms > 0;
+}
+
+static uint8_t *write_forgotten(uint8_t *to, const struct producers *p)
+{
+    const struct forgotten *f = &p->forgotten;
+    const int64_t fields[] = {f->end,        f->id_max,  f->timestamp_max,
+                              f->has_copies, p->skew_ms, p->skew_seen_ms};
+
+    return write_fields(to, FORGOTTEN_PRODUCER_ID, f->append_ms, fields, SNAPSHOT_FORGOTTEN_FIELDS);
 }
 
 /* Builds from before there were transactions read the snapshots of logs without any. */
@@ -104,7 +133,7 @@ static int pass_of(const struct producers *p, const struct producer_entry *one)
 
 static enum err write_transactions(const struct producers *p, struct buf *out)
 {
-    for (int32_t i = 0; i < p->files.len; i++) {
+    for (int32_t i = 0; i < producers_file_count(p) + has_forgotten(p); i++) {
         TRY(buf_add(out, BYTES("\xff\xff\xff\xff"))); /* no coordinator epoch */
     }
     for (int pass = 0; pass <= (p->by_age.len > SNAPSHOT_OLD_READER_MAX); pass++) {
@@ -120,11 +149,12 @@ static enum err write_transactions(const struct producers *p, struct buf *out)
     return transactions_write(p->transactions, out);
 }
 
-enum err producers_snapshot(const struct producers *p, struct buf *out)
+static enum err write_snapshot(const struct producers *p, uint16_t version, struct buf *out)
 {
-    size_t bytes = SNAPSHOT_HEADER_BYTES + (size_t)p->files.len * SNAPSHOT_FILE_BYTES;
+    const size_t files = (size_t)producers_file_count(p);
+    size_t bytes = SNAPSHOT_HEADER_BYTES + files * SNAPSHOT_FILE_BYTES +
+                   (has_forgotten(p) ? SNAPSHOT_FORGOTTEN_BYTES : 0);
     size_t from = out->len;
-    bool markers = has_markers(p);
 
     list_for_each (&p->by_age, link) {
         const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
@@ -137,12 +167,16 @@ enum err producers_snapshot(const struct producers *p, struct buf *out)
     uint8_t *to = begin + SNAPSHOT_HEADER_BYTES;
 
     memcpy(begin, snapshot_magic, sizeof(snapshot_magic));
-    wire_store_u16(begin + 4, markers ? SNAPSHOT_VERSION_TRANSACTIONS : SNAPSHOT_VERSION);
-    wire_store_u16(begin + 6, (uint16_t)p->files.len);
-    wire_store_u32(begin + 8, (uint32_t)p->files.len + (uint32_t)p->by_age.len);
+    wire_store_u16(begin + 4, version);
+    wire_store_u16(begin + 6, (uint16_t)files);
+    wire_store_u32(begin + 8, (uint32_t)(files + has_forgotten(p) + p->by_age.len));
     for (int32_t i = 0; i < p->files.len; i++) {
         to = write_file(to, &p->files.at[i]);
     }
+    for (int32_t i = 0; i < p->aborted_files.len; i++) {
+        to = write_file(to, &p->aborted_files.at[i]);
+    }
+    to = has_forgotten(p) ? write_forgotten(to, p) : to;
     for (int pass = 0; pass <= (p->by_age.len > SNAPSHOT_OLD_READER_MAX); pass++) {
         list_for_each (&p->by_age, link) {
             const struct producer_entry *one =
@@ -153,7 +187,7 @@ enum err producers_snapshot(const struct producers *p, struct buf *out)
     }
     ASSERT(to == begin + bytes);
     out->len += bytes;
-    enum err e = markers ? write_transactions(p, out) : OK;
+    enum err e = version != SNAPSHOT_VERSION ? write_transactions(p, out) : OK;
     if (e != OK) {
         out->len = from;
         return e;
@@ -161,6 +195,26 @@ enum err producers_snapshot(const struct producers *p, struct buf *out)
     struct bytes all = bytes_slice(buf_view(out), from, SIZE_MAX);
     wire_store_u32(out->at + from + SNAPSHOT_CRC_AT, snapshot_crc(all));
     return OK;
+}
+
+enum err producers_snapshot(const struct producers *p, struct buf *out)
+{
+    if (p->aborted_files.len > 0) {
+        return write_snapshot(p, SNAPSHOT_VERSION_NEEDS_FILES, out);
+    }
+    return write_snapshot(p, has_markers(p) ? SNAPSHOT_VERSION_TRANSACTIONS : SNAPSHOT_VERSION,
+                          out);
+}
+
+bool producers_rollback_needs_files(const struct producers *p)
+{
+    return p->files.len > 0 && p->by_age.len < SNAPSHOT_OLD_READER_MAX;
+}
+
+enum err producers_checkpoint(const struct producers *p, struct buf *out)
+{
+    return producers_rollback_needs_files(p) ? write_snapshot(p, SNAPSHOT_VERSION_NEEDS_FILES, out)
+                                             : producers_snapshot(p, out);
 }
 
 /* One batch into `one`, whose earlier ones are there; false: it cannot be true. */
@@ -233,15 +287,33 @@ static enum err take_file(struct producers *p)
                                  .id_max = as->batches[2].timestamp,
                                  .end = as->batches[3].timestamp,
                                  .expired_before_ms = as->batches[4].timestamp};
+    struct spill_files *files = spill_file_has_aborted(&f) ? &p->aborted_files : &p->files;
 
     if (as->count != SNAPSHOT_FILE_FIELDS || f.count < 1 || f.count > INT32_MAX ||
-        p->files.len == SPILL_FILES_MAX) {
+        files->len == SPILL_FILES_MAX) {
         return fail(ERR_CORRUPT, "producer snapshot: invalid spill file");
     }
     producer_forget(p, as);
-    return ARRAY_APPEND(ARRAY_HEAP, p->files.at, p->files.len, p->files.capacity, f)
+    return ARRAY_APPEND(ARRAY_HEAP, files->at, files->len, files->capacity, f)
                ? OK
                : fail(ERR_NOMEM, "out of memory for the list of spill files");
+}
+
+static void take_forgotten(struct producers *p)
+{
+    struct producer_entry *as = producer_find(p, FORGOTTEN_PRODUCER_ID);
+
+    if (as == NULL) {
+        return;
+    }
+    forgotten_add(&p->forgotten, (struct forgotten){.end = as->batches[0].timestamp,
+                                                    .id_max = as->batches[1].timestamp,
+                                                    .timestamp_max = as->batches[2].timestamp,
+                                                    .has_copies = as->batches[3].timestamp != 0,
+                                                    .append_ms = as->append_time_ms});
+    p->skew_ms = MAX(as->batches[4].timestamp, 0);
+    p->skew_seen_ms = as->batches[5].timestamp;
+    producer_forget(p, as);
 }
 
 /* `count` is the number of spill files and producers. */
@@ -272,7 +344,7 @@ static enum err read_snapshot(struct producers *p, struct bytes snapshot)
         return fail(ERR_CORRUPT, "producer snapshot does not match its checksum");
     }
     int version = wire_load_u16(snapshot.at + 4);
-    if (version != SNAPSHOT_VERSION && version != SNAPSHOT_VERSION_TRANSACTIONS) {
+    if (version < SNAPSHOT_VERSION || version > SNAPSHOT_VERSION_NEEDS_FILES) {
         return fail(ERR_UNSUPPORTED, "producer snapshot has unsupported version %d", version);
     }
 
@@ -283,7 +355,7 @@ static enum err read_snapshot(struct producers *p, struct bytes snapshot)
         TRY(read_producer(p, &rest, version == SNAPSHOT_VERSION ? 0 : ANY_FOLLOWS));
         TRY(i < wire_load_u16(snapshot.at + 6) ? take_file(p) : OK);
     }
-    if (version == SNAPSHOT_VERSION_TRANSACTIONS) {
+    if (version != SNAPSHOT_VERSION) {
         return read_transactions(p, rest, count);
     }
     return rest.len == 0 ? OK : fail(ERR_CORRUPT, "producer snapshot has trailing bytes");
@@ -298,5 +370,7 @@ enum err producers_restore(struct producers *p, struct bytes snapshot)
     if (e != OK) {
         producers_clear(p);
     }
+    take_forgotten(p);
+    aborted_files_keep(p, 0, INT64_MAX);
     return e;
 }

@@ -27,17 +27,21 @@ uint64_t producers_generation(const struct producers *p)
 
 int32_t producers_file_count(const struct producers *p)
 {
-    return p->files.len;
+    return p->files.len + p->aborted_files.len;
 }
 
 enum err producers_files(const struct producers *p, struct spill_files *out)
 {
     *out = (struct spill_files){0};
-    if (!ARRAY_RESERVE(ARRAY_HEAP, out->at, out->capacity, p->files.len, SPILL_FILES_MAX)) {
+    if (!ARRAY_RESERVE(ARRAY_HEAP, out->at, out->capacity, producers_file_count(p),
+                       2 * SPILL_FILES_MAX)) {
         return fail(ERR_NOMEM, "out of memory for the list of spill files");
     }
     for (; out->len < p->files.len; out->len++) {
         out->at[out->len] = p->files.at[out->len];
+    }
+    for (int32_t i = 0; i < p->aborted_files.len; i++) {
+        out->at[out->len++] = p->aborted_files.at[i];
     }
     return OK;
 }
@@ -52,6 +56,8 @@ void producers_forget_files(struct producers *p)
 void spill_truncate(struct producers *p, int64_t end)
 {
     p->generation++;
+    p->forgotten.end = MIN(p->forgotten.end, end);
+    aborted_files_keep(p, 0, end);
     for (int32_t i = 0; i < p->files.len; i++) {
         if (p->files.at[i].end > end) {
             p->files.at[i].end = end;
@@ -64,6 +70,12 @@ void spill_expire(struct producers *p, int64_t before_ms)
 {
     int32_t kept = 0;
 
+    if (p->forgotten.append_ms < before_ms) {
+        p->forgotten = (struct forgotten){0};
+    }
+    if (p->skew_seen_ms < before_ms) {
+        p->skew_ms = p->skew_seen_ms = 0;
+    }
     for (int32_t i = 0; i < p->files.len; i++) {
         struct spill_file f = p->files.at[i];
 
@@ -77,6 +89,45 @@ void spill_expire(struct producers *p, int64_t before_ms)
         p->can_append = false;
         p->generation++;
     }
+}
+
+enum err spill_file_new(struct spill_files *files, uint64_t random, struct spill_file *out)
+{
+    *out = (struct spill_file){.number = (int64_t)(random % (uint64_t)FORGOTTEN_PRODUCER_ID)};
+    if (files->len == SPILL_FILES_MAX) {
+        return fail(ERR_LIMIT, "too many spill files; lower producer.id.expiration.ms");
+    }
+    return ARRAY_RESERVE(ARRAY_HEAP, files->at, files->capacity, files->len + 1, SPILL_FILES_MAX)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for the list of spill files");
+}
+
+/* ---- lost batches ---- */
+
+void spill_note_skew(struct producers *p, int64_t timestamp, int64_t append_time_ms)
+{
+    const int64_t skew_ms = MAX(timestamp, 0) - MAX(append_time_ms, 0);
+
+    if (skew_ms > CLOCK_SKEW_MS) {
+        p->skew_ms = MAX(p->skew_ms, skew_ms);
+        p->skew_seen_ms = MAX(p->skew_seen_ms, append_time_ms);
+    }
+}
+
+int64_t producers_client_time(const struct producers *p, int64_t append_ms)
+{
+    const int64_t skew_ms = MAX(p->skew_ms, (int64_t)CLOCK_SKEW_MS);
+
+    return MIN(append_ms, INT64_MAX - skew_ms) + skew_ms;
+}
+
+void producers_lose(struct producers *p, struct forgotten lost, int64_t now_ms)
+{
+    if (lost.has_copies) { /* the time of such a file includes COPY_RANGE_KEPT_MS */
+        lost.append_ms = MIN(lost.append_ms, now_ms);
+    }
+    lost.timestamp_max = producers_client_time(p, lost.append_ms);
+    forgotten_add(&p->forgotten, lost);
 }
 
 /* ---- spilling ---- */
@@ -142,14 +193,7 @@ static enum err select_file(struct producers *p, int64_t oldest_ms, uint64_t ran
         *out = *last;
         return OK;
     }
-    *out = (struct spill_file){.number = (int64_t)(random % (uint64_t)COPY_RANGE_PRODUCER_MIN)};
-    if (p->files.len == SPILL_FILES_MAX) {
-        return fail(ERR_LIMIT, "too many producers; lower producer.id.expiration.ms");
-    }
-    return ARRAY_RESERVE(ARRAY_HEAP, p->files.at, p->files.capacity, p->files.len + 1,
-                         SPILL_FILES_MAX)
-               ? OK
-               : fail(ERR_NOMEM, "out of memory for the list of spill files");
+    return spill_file_new(&p->files, random, out);
 }
 
 enum err producers_spill_begin(struct producers *p, int percent, uint64_t random,
@@ -205,6 +249,7 @@ size_t producers_spill_end(struct producers *p, const struct producers_spill *sp
     for (int32_t i = 0; i < spill->batches.len; i++) {
         struct producer_entry *one = producer_find(p, spill->batches.at[i].producer_id);
 
+        spill_note_skew(p, spill->batches.at[i].timestamp, spill->batches.at[i].append_time_ms);
         if (one != NULL && one->is_spilling) {
             ASSERT(spill_file_may_hold(&file, one->id) &&
                    one->batches[one->count - 1].last_offset < file.end);

@@ -6,12 +6,10 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "base/sort.h"
 #include "protocol/batch_copy_range.h"
 #include "protocol/wire.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define SUFFIX ".producers"
 
@@ -21,7 +19,6 @@ enum {
     READ_RECORDS = 1024,
     NAME_DIGITS = 20,
     NAMES_BYTES_MAX = 64 << 20,
-    OFFSETS_BYTES_MAX = 2 << 20,
 };
 
 static void path_of(const char *dir, int64_t number, char out[ENV_PATH_BYTES])
@@ -161,32 +158,38 @@ enum err spill_file_read(struct env *env, const char *dir, const struct spill_fi
     return e;
 }
 
-struct offset_reader {
-    struct spill_reader reader;
-    struct buf *offsets;
-};
-
-static enum err add_offset(struct spill_reader *r, const struct spilled_batch *b)
+struct forgotten spill_file_bounds(const struct spill_file *f)
 {
-    struct buf *offsets = CONTAINER_OF(r, struct offset_reader, reader)->offsets;
+    const bool has_copies = f->id_max >= COPY_RANGE_PRODUCER_MIN;
 
-    r->is_done = offsets->len + sizeof(int64_t) >= OFFSETS_BYTES_MAX;
-    return buf_add(offsets, (struct bytes){(const uint8_t *)&b->last_offset, sizeof(int64_t)});
+    return (struct forgotten){.end = f->end,
+                              .id_max = f->id_min >= COPY_RANGE_PRODUCER_MIN
+                                            ? -1
+                                            : MIN(f->id_max, COPY_RANGE_PRODUCER_MIN - 1),
+                              .append_ms = f->newest_ms,
+                              .has_copies = has_copies};
 }
 
-enum err spill_files_add_offsets(struct env *env, const char *dir, const struct spill_files *files,
-                                 struct buf *offsets)
+enum err spill_file_check(struct env *env, const char *dir, const struct spill_file *f)
 {
-    struct offset_reader r = {.reader.each = add_offset, .offsets = offsets};
-    const size_t before = offsets->len;
+    char path[ENV_PATH_BYTES];
+    uint64_t bytes = 0;
+    int file;
 
-    for (int32_t i = files->len - 1; i >= 0 && !r.reader.is_done; i--) {
-        TRY(spill_file_read(env, dir, &files->at[i], &r.reader));
-    }
-    if (offsets->len > before) {
-        qsort(offsets->at, offsets->len / sizeof(int64_t), sizeof(int64_t), sort_compare_i64);
-    }
-    return OK;
+    path_of(dir, f->number, path);
+    TRY(env_open(env, path, ENV_OPEN_READ, &file));
+    const enum err e = env_size(env, file, &bytes);
+
+    (void)env_close(env, file);
+    return e == OK && bytes < (uint64_t)f->count * RECORD_BYTES ? ERR_NOT_FOUND : e;
+}
+
+void spill_file_remove(struct env *env, const char *dir, int64_t number)
+{
+    char path[ENV_PATH_BYTES];
+
+    path_of(dir, number, path);
+    (void)env_unlink(env, path);
 }
 
 static bool is_listed(const struct spill_files *files, int64_t number)
@@ -208,15 +211,13 @@ void spill_files_sweep(struct env *env, const char *dir, const struct spill_file
 
     for (size_t at = 0; e == OK && at < names.len;) {
         const struct bytes name = bytes_of((const char *)names.at + at);
-        char path[ENV_PATH_BYTES];
         int64_t number;
 
         at += name.len + 1;
         if (bytes_equal(bytes_slice(name, NAME_DIGITS, name.len), BYTES(SUFFIX)) &&
             bytes_to_i64(bytes_slice(name, 0, NAME_DIGITS), &number) == OK &&
             !is_listed(kept, number)) {
-            path_of(dir, number, path);
-            (void)env_unlink(env, path);
+            spill_file_remove(env, dir, number);
         }
     }
     buf_deinit(&names);

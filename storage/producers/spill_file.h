@@ -2,12 +2,14 @@
  *
  * A file is an append-only array of records, one for each remembered batch. Only its struct spill_file says which records are valid.
  * That struct is part of the log's checkpoint, so files and checkpoint always agree, and a file that is not listed is garbage.
+ * A file may hold aborted transactions instead (aborted_spill.h).
  * All functions block, and may run on any thread.
  */
 #pragma once
 
 #include "base/array.h"
 #include "base/env.h"
+#include "storage/producers/forgotten.h"
 
 /* One batch of a producer, with the producer's own fields as they were when it was spilled. */
 struct spilled_batch {
@@ -37,6 +39,14 @@ static inline bool spill_file_may_hold(const struct spill_file *f, int64_t produ
     return producer_id >= f->id_min && producer_id <= f->id_max;
 }
 
+static inline bool spill_file_has_aborted(const struct spill_file *f)
+{
+    return f->id_max < 0;
+}
+
+/* The bounds of all producers in the file. Their timestamp_max is not known here, and is 0. */
+struct forgotten spill_file_bounds(const struct spill_file *f);
+
 /* Appends `count` records, makes them durable, and then updates *f. */
 enum err spill_file_append(struct env *env, const char *dir, struct spill_file *f,
                            const struct spilled_batch *batches, size_t count);
@@ -50,8 +60,8 @@ struct spill_reader {
 
 enum err spill_file_read(struct env *env, const char *dir, const struct spill_file *f,
                          struct spill_reader *r);
-/* Adds the last offsets of the newest spilled batches to `offsets`, a sorted array of int64_t. */
-enum err spill_files_add_offsets(struct env *env, const char *dir, const struct spill_files *files,
-                                 struct buf *offsets);
+/* Returns ERR_NOT_FOUND if the file is missing or too short. */
+enum err spill_file_check(struct env *env, const char *dir, const struct spill_file *f);
+void spill_file_remove(struct env *env, const char *dir, int64_t number);
 /* Removes the directory's spill files that are not in `kept`. A file that cannot be removed stays until the next call. */
 void spill_files_sweep(struct env *env, const char *dir, const struct spill_files *kept);

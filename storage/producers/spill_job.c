@@ -7,13 +7,25 @@
 
 #include "base/mem.h"
 #include "base/sort.h"
+#include "storage/producers/aborted_spill.h"
 
 #include <stdlib.h>
 
 enum {
     MARKERS_FOUND_MAX = PRODUCER_BATCHES_KEPT, /* limit per producer */
-    EXPORT_PRODUCERS_MAX = 15000,              /* this many fit into a tiered storage manifest */
+    EXPORT_PRODUCERS_MAX = 15000,              /* bounds the memory of an export */
 };
+
+static enum err read_file(struct spill_job *j, struct env *env, const char *dir,
+                          const struct spill_file *f, struct spill_reader *r)
+{
+    r->lost_count = 0;
+    TRY(spill_file_read(env, dir, f, r));
+    if (r->lost_count > 0) {
+        forgotten_add(&j->lost, spill_file_bounds(f));
+    }
+    return OK;
+}
 
 /* ---- loads ---- */
 
@@ -70,10 +82,9 @@ static enum err run_load(struct spill_job *j, struct env *env, const char *dir)
     qsort(j->ids, j->id_count, sizeof(j->ids[0]), sort_compare_i64);
     for (int32_t i = j->files.len - 1; i >= 0; i--) {
         if (needs_file(&s, &j->files.at[i])) {
-            TRY(spill_file_read(env, dir, &j->files.at[i], &s.reader));
+            TRY(read_file(j, env, dir, &j->files.at[i], &s.reader));
         }
     }
-    j->lost_count = s.reader.lost_count;
     return OK;
 }
 
@@ -83,19 +94,20 @@ struct merger {
     struct spill_reader reader;
     struct spill_job *job;
     struct producers *producers;
+    struct forgotten omitted;
 };
 
 static enum err merge(struct spill_reader *r, const struct spilled_batch *b)
 {
-    const struct merger *m = CONTAINER_OF(r, struct merger, reader);
+    struct merger *m = CONTAINER_OF(r, struct merger, reader);
 
     if (b->last_offset >= m->job->offset) {
         return OK;
     }
     if (producers_count(m->producers) >= EXPORT_PRODUCERS_MAX &&
         producers_epoch(m->producers, b->producer_id) < 0) {
-        m->job->omitted_ms = b->append_time_ms;
-        r->is_done = true;
+        forgotten_add(&m->omitted,
+                      forgotten_producer(b->producer_id, b->last_offset + 1, 0, b->append_time_ms));
         return OK;
     }
     return producers_merge(m->producers, b);
@@ -108,10 +120,24 @@ static enum err export_with(struct merger *m, struct env *env, const char *dir)
     TRY(producers_restore(m->producers, buf_view(&j->snapshot)));
     producers_forget_files(m->producers);
     (void)producers_truncate(m->producers, j->offset);
-    for (int32_t i = j->files.len - 1; i >= 0 && !m->reader.is_done; i--) {
-        TRY(spill_file_read(env, dir, &j->files.at[i], &m->reader));
+    aborted_spill_drop(m->producers, INT64_MAX); /* the copy has no records below the offset */
+    for (int32_t i = j->files.len - 1; i >= 0; i--) {
+        const struct spill_file *f = &j->files.at[i];
+
+        if (spill_file_has_aborted(f)) {
+            continue;
+        }
+        /* Once the export is full, a file's bounds are enough. Those of a file with copies would include all ids. */
+        if (m->omitted.end > 0 && !spill_file_bounds(f).has_copies) {
+            forgotten_add(&m->omitted, spill_file_bounds(f));
+        } else {
+            TRY(read_file(j, env, dir, f, &m->reader));
+        }
     }
-    j->lost_count = m->reader.lost_count;
+    j->omitted_ms = m->omitted.append_ms;
+    forgotten_add(&m->omitted, j->lost);
+    m->omitted.end = MIN(m->omitted.end, j->offset);
+    producers_lose(m->producers, m->omitted, j->now_ms);
     buf_reset(&j->snapshot);
     return producers_snapshot(m->producers, &j->snapshot);
 }

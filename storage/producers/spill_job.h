@@ -15,17 +15,18 @@ enum spill_job_kind {
 struct spill_job {
     enum spill_job_kind kind;
     struct spill_files files;
-    bool sweeps;        /* first remove the files that are not in `files` */
-    int64_t lost_count; /* result: corrupt or missing records that were skipped */
+    bool sweeps;           /* first remove the files that are not in `files` */
+    struct forgotten lost; /* result: the bounds of the files that are corrupt or missing */
 
     struct producers_spill spill;
+    bool is_aborted; /* `spill` has aborted transactions */
 
     int64_t ids[PRODUCERS_LOAD_MAX];
     size_t id_count;
     ARRAY_OF(struct spilled_batch) found;
 
     struct buf snapshot;
-    int64_t offset;
+    int64_t offset, now_ms;
     uint64_t seed;      /* for producers_new() */
     int64_t omitted_ms; /* result: the last write of the newest producer that did not fit; or 0 */
 };

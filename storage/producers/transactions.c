@@ -27,7 +27,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "protocol/wire.h"
-#include "storage/producers/spill.h"
+#include "storage/producers/producers_internal.h"
 
 enum { HEAD_BYTES = 28, OPEN_BYTES = 16, ENDED_BYTES = 33, ABORTED_BYTES = 32 };
 enum { ABORTED_BYTES_MAX = 1 << 30, SUPERSEDED_SEARCH_MAX = 256 };
@@ -48,6 +48,7 @@ struct transactions {
     int64_t open_after; /* `open_after` of the last ended transaction that was forgotten */
     int64_t noted_end;
     struct buf aborted; /* struct aborted_transaction */
+    size_t spilled_count;
     uint64_t seed;
 };
 
@@ -114,6 +115,7 @@ void transactions_clear(struct transactions *t)
     buf_init(&t->aborted, ABORTED_BYTES_MAX);
     t->open_after = NONE_OPEN;
     t->noted_end = 0;
+    t->spilled_count = 0;
 }
 
 void transactions_free(struct transactions *t)
@@ -269,12 +271,12 @@ static void reopen(struct transactions *t, struct transaction *one)
     list_insert_before_(&t->open, before, &one->link);
 }
 
-enum err transactions_recall_aborted(struct transactions *t, int64_t end)
+enum err transactions_recall_aborted(struct transactions *t, const struct buf *aborted, int64_t end)
 {
-    const size_t first = aborted_find(&t->aborted, end);
+    const size_t first = aborted_find(aborted, end);
 
-    for (size_t i = aborted_count(&t->aborted); i > first; i--) {
-        const struct aborted_transaction a = aborted_at(&t->aborted, i - 1);
+    for (size_t i = aborted_count(aborted); i > first; i--) {
+        const struct aborted_transaction a = aborted_at(aborted, i - 1);
         const struct transaction *oldest = first_of(&t->ended);
 
         if (a.first_offset >= end || (oldest != NULL && oldest->last_offset <= a.last_offset)) {
@@ -320,18 +322,36 @@ void transactions_truncate(struct transactions *t, int64_t end)
 
 bool transactions_may_begin(const struct transactions *t)
 {
-    return t->open.len + aborted_count(&t->aborted) < TRANSACTIONS_REMEMBERED_MAX;
+    return t->open.len + aborted_count(&t->aborted) + t->spilled_count <
+           TRANSACTIONS_REMEMBERED_MAX;
+}
+
+const struct buf *transactions_aborted_list(const struct transactions *t)
+{
+    return &t->aborted;
+}
+
+void transactions_set_spilled(struct transactions *t, size_t count)
+{
+    t->spilled_count = count;
+}
+
+void transactions_drop_aborted(struct transactions *t, int64_t end)
+{
+    const size_t gone = aborted_find(&t->aborted, end) * sizeof(struct aborted_transaction);
+
+    if (gone > 0) {
+        t->aborted.len -= gone;
+        memmove(t->aborted.at, t->aborted.at + gone, t->aborted.len);
+        (void)fit_aborted(t);
+    }
 }
 
 void transactions_start_moved(struct transactions *t, int64_t start)
 {
-    size_t gone = aborted_find(&t->aborted, start) * sizeof(struct aborted_transaction);
-
     /* The remaining entries must be moved, so wait until more than an eighth can be dropped. */
-    if (gone > t->aborted.len / 8) {
-        t->aborted.len -= gone;
-        memmove(t->aborted.at, t->aborted.at + gone, t->aborted.len);
-        (void)fit_aborted(t);
+    if (aborted_find(&t->aborted, start) > aborted_count(&t->aborted) / 8) {
+        transactions_drop_aborted(t, start);
     }
 }
 

@@ -6,6 +6,7 @@
  * TRUNCATE Truncating a marker reopens its transaction exactly as it was. So ended transactions are remembered until
  *          transactions_forget_ended() declares that no truncation can reach them.
  * MEMORY   An open or recently ended transaction takes about 100 bytes, an aborted one 32 as long as the log has its marker.
+ *          Aborted ones may move to files, which the functions here do not see. Readers use storage/plog_aborted.h.
  * LIMIT    A log tracks TRANSACTIONS_REMEMBERED_MAX open and aborted transactions. An aborted one is never forgotten while its records
  *          exist, or consumers would see them. So at the limit no transaction may begin (transactions_may_begin()), but open ones
  *          can end. Retention and compaction make room.
@@ -41,8 +42,9 @@ enum err transactions_end(struct transactions *t, const struct batch_header *mar
  * a higher offset. Cannot fail. */
 void transactions_truncate(struct transactions *t, int64_t end);
 /* Call before a truncation to `end` that goes below transactions_forget_ended(), so that it reopens the aborted transactions that span
- * `end`. Changes nothing that readers see. Can fail with ERR_NOMEM, and may be repeated. */
-enum err transactions_recall_aborted(struct transactions *t, int64_t end);
+ * `end`. `aborted` must list at least those. Changes nothing that readers see. Can fail with ERR_NOMEM, and may be repeated. */
+enum err transactions_recall_aborted(struct transactions *t, const struct buf *aborted,
+                                     int64_t end);
 /* Forgets aborted transactions whose markers are below the log start offset. */
 void transactions_start_moved(struct transactions *t, int64_t start);
 

@@ -7,6 +7,7 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/plog_aborted.h"
 #include "storage/recovery/open_ahead.h"
 #include "storage/recovery/opening.h"
 #include "storage/recovery/witness.h"
@@ -352,6 +353,11 @@ static enum err take_checkpoint(struct opening *o)
     enum err e = raft_read(l, c);
     if (e == OK) {
         e = producers_restore(l->producers, c->producers);
+    }
+    if (e == OK && (e = aborted_files_check(l, o->start)) != OK) {
+        log_warn("a file of aborted transactions is missing; scanning the whole log", "dir=%s",
+                 o->dir);
+        producers_clear(l->producers);
     }
     if (e != OK) {
         raft_forget(l);

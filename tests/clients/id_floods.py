@@ -1,4 +1,4 @@
-"""Floods of producers, de-duplication ids and share groups, for memory_ids_test.py and a benchmark.
+"""Floods of producers, aborted transactions, de-duplication ids and share groups, for memory_ids_test.py and a benchmark.
 
 Each takes a node with `limit_bytes`, offers TIMES what fits in its memory for state, and returns a check for after a restart.
 """
@@ -11,10 +11,12 @@ from batch import batch, record
 from memory_flood import FLOOD, MIB, TIMES
 from node import until
 from share_client import Member, parts
+from transaction_client import Producer, committed, repeat
 
 PARTITIONS, DEPTH = 200, 10
 PRODUCER_BYTES, ID_BYTES, GROUP_BYTES = 700, 32, 3000  # as the broker charges them
-GZIP = 1
+ABORTED_BYTES = 144  # four times the charge, because each one takes two appends
+GZIP, TRANSACTIONAL = 1, 16
 BATCH_IDS, QUEUE_BATCHES = 7500, 30
 
 
@@ -28,10 +30,11 @@ def connect(node):
     return client
 
 
-def produce_everywhere(client, batches):
+def produce_everywhere(client, batches, transaction=b""):
     """Sends each batch to all partitions of `wide`. Returns a set of (error, offset) for each. The generic codec would be too slow."""
+    name = struct.pack(">h", len(transaction) or -1) + transaction
     for data in batches:
-        client.send_bytes(api("produce"), 3, struct.pack(">hhiih4si", -1, -1, 60000, 1, 4, b"wide", PARTITIONS) +
+        client.send_bytes(api("produce"), 3, name + struct.pack(">hiih4si", -1, 60000, 1, 4, b"wide", PARTITIONS) +
                           b"".join(struct.pack(">ii", p, len(data)) + data for p in range(PARTITIONS)))
     client.unanswered.clear()
     return [set(struct.iter_unpack(">4xhq8x", client.take(int.from_bytes(client.take(4), "big"))[18:-4])) for _ in batches]
@@ -53,6 +56,38 @@ def short_lived_producers(node):
             for data, results in sent[::len(sent) // 5]:
                 assert produce_everywhere(again, [data]) == [results]
     return retries_are_recognized
+
+
+def write_transactions(client, count):
+    """Writes `count` transactions to all partitions of `wide`, and aborts most of them. Returns the committed values."""
+    producer, values = Producer(client, "aborts"), []
+    add = struct.pack(f">h6sqhih4si{PARTITIONS}i", 6, b"aborts", producer.id, producer.epoch, 1, 4, b"wide", PARTITIONS, *range(PARTITIONS))
+
+    def write(data):
+        client.send_bytes(api("add_partitions_to_txn"), 0, add)
+        is_added = client.take(int.from_bytes(client.take(4), "big")).endswith(b"\0\0")
+        return is_added and {error for error, _ in produce_everywhere(client, [data], b"aborts")[0]} == {0}
+
+    for n in range(count):
+        data = batch(records=record(value=b"%d" % n), attributes=TRANSACTIONAL, producer_id=producer.id, producer_epoch=producer.epoch,
+                     sequence=n)
+        until(lambda d=data: write(d), "the transaction is accepted")
+        repeat(producer.end, n % 50 == 0)
+        values += [b"%d" % n] * (n % 50 == 0)
+    return values
+
+
+def aborted_transactions(node):
+    with connect(node) as client:
+        client.create("wide", PARTITIONS)
+        patiently(client.end_of, "wide", PARTITIONS - 1)
+        values = write_transactions(client, too_many(node, ABORTED_BYTES * PARTITIONS))
+
+    def only_committed_records_are_read():
+        with connect(node) as again:
+            for partition in range(0, PARTITIONS, PARTITIONS // 5):
+                assert patiently(committed, again, "wide", partition) == values
+    return only_committed_records_are_read
 
 
 def send_ids(client, topic, data):

@@ -7,9 +7,11 @@
 
 #include "base/mem.h"
 #include "protocol/record.h"
+#include "storage/plog_aborted.h"
 #include "storage/plog_discard.h"
 #include "storage/plog_mirror.h"
 #include "storage/plog_producers.h"
+#include "storage/retention.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"
 
@@ -469,4 +471,25 @@ bool plog_admits_producer(struct plog *l, const struct batch_header *header)
 void plog_expire_producers(struct plog *l, int64_t before_ms)
 {
     producers_expire(l->producers, before_ms, INT32_MAX);
+}
+
+bool plog_aborted_start(struct plog *l, struct aborted_lookup *k)
+{
+    const struct transactions *t = producers_transactions(l->producers);
+
+    k->end = transactions_read_end(t, k->from, k->end, k->count_max);
+    k->err = transactions_aborted(t, k->from, k->end, k->out);
+    return true;
+}
+
+void plog_aborted_cancel(struct aborted_lookup *k)
+{
+    (void)k;
+}
+
+int64_t plog_retained_from(const struct plog *l, const struct plog_retention *r, int64_t limit)
+{
+    (void)l;
+    (void)r;
+    return limit;
 }

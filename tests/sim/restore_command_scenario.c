@@ -116,12 +116,18 @@ SCENARIO(restore_and_reclaim_recognize_retries_but_no_other_producer, SIM_FEW_SE
 
     back_up(s);
     int64_t id = new_producer_id(s), offset = send_as(s, id);
+    const struct script_producer early = {.topic = TIERED_TOPIC,
+                                          .timestamp_ms = script_wall_ms(s->model.client)};
 
     (void)send_as(s, 0);
     archive(s, 1);
     lose_cluster(s);
     expect(&how, "remote restore --force " TIERED_TOPIC, NULL);
     SCENARIO_CHECK(send_as(s, id) == offset, "a retry is stored twice after the restore");
+    SCENARIO_CHECK(
+        script_try_produce_as(s->model.client, &early, &(struct batch_builder_record){0}, 1)
+                .error == KAFKA_NOT_ENOUGH_REPLICAS,
+        "a possible retry of the other cluster's producer is not refused");
     SCENARIO_CHECK(send_as(s, 0) >= acked_end(s), "a new batch is dropped after the restore");
     id = new_producer_id(s);
     offset = send_as(s, id);

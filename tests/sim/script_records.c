@@ -39,7 +39,7 @@ static struct bytes batch_of(struct script_client *c, const struct script_produc
     for (int32_t i = 0; i < count; i++) {
         struct batch_builder_record record = records[i];
 
-        record.timestamp_ms = script_wall_ms(c);
+        record.timestamp_ms = as->timestamp_ms != 0 ? as->timestamp_ms : script_wall_ms(c);
         ASSERT(batch_builder_add(&b, &record) == OK);
     }
     ASSERT(batch_builder_finish(&b, &options, &out) == OK);

@@ -17,7 +17,8 @@ struct script_producer {
     int16_t epoch;
     const char *topic; /* this field and the following ones describe the next batch */
     int32_t partition;
-    int32_t sequence; /* sequence number of the batch's first record */
+    int32_t sequence;     /* sequence number of the batch's first record */
+    int64_t timestamp_ms; /* 0: the client's clock */
 };
 /* Like script_try_produce(), with a producer id. A transactional batch adds its partition to the transaction. */
 struct script_ack script_try_produce_as(struct script_client *c, const struct script_producer *as,

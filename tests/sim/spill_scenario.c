@@ -3,10 +3,13 @@
  * Batches are appended as on a follower, without loading their producer. Whatever happens, a loaded producer must recognize its last
  * batches, accept the next one, and refuse a gap.
  */
-#include "broker/config/memory_shares.h"
+#include "base/mem.h"
+#include "storage/compaction/clean_spilled.h"
+#include "storage/plog_aborted.h"
+#include "storage/plog_discard.h"
 #include "storage/plog_producers.h"
 #include "storage/plog_raft.h"
-#include "storage/producers/spill.h"
+#include "storage/producers/aborted_spill.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_storage.h"
 #include "tests/sim/squeeze.h"
@@ -294,13 +297,58 @@ SCENARIO(spilled_producers_expire_with_their_files, SIM_FEW_SEEDS)
     SCENARIO_CHECK(producers_epoch(load(s, PRODUCERS), PRODUCERS) < 0,
                    "an expired producer is back");
     storage_settle(s->host);
-    SCENARIO_CHECK(visit_files(s, ".producers", true) > 0, "nothing was spilled");
-    check_all(s); /* only the record of the expired producer is corrupt */
+    SCENARIO_CHECK(visit_files(s, ".producers", false) > 0, "nothing was spilled");
+    check_all(s);
     plog_expire_producers(log_of(s), INT64_MAX);
     storage_settle(s->host);
     SCENARIO_CHECK(visit_files(s, ".producers", false) == 0 &&
                        s->accounts[MEMORY_PRODUCERS].bytes == 0,
                    "something is left");
+    storage_host_free(s->host);
+}
+
+/* A retry is recognized or refused, and a batch with a current timestamp is not refused. Returns true for a refusal. */
+static bool is_forgotten(const struct stage *s, const struct producers *p, int32_t producer)
+{
+    const struct batch_header fresh = {.producer_id = producer,
+                                       .base_sequence = 1,
+                                       .base_timestamp = env_wall_ms(s->host->env) + 60000,
+                                       .max_timestamp = INT64_MAX};
+    int64_t offset;
+    const enum producer_verdict v = verdict(p, producer, 0, &offset);
+
+    SCENARIO_CHECK(v == PRODUCER_DUPLICATE || v == PRODUCER_FORGOTTEN,
+                   "the retry of producer %d would be stored", producer);
+    SCENARIO_CHECK(producers_check(p, &fresh, &(struct producer_duplicate){0}) == PRODUCER_APPEND,
+                   "a new batch of producer %d is refused", producer);
+    return v == PRODUCER_FORGOTTEN;
+}
+
+SCENARIO(spilled_producers_of_a_corrupt_file_are_refused_until_they_expire, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+    int forgotten = 0;
+    int64_t offset;
+
+    for (int32_t producer = 0; producer < PRODUCERS; producer++) {
+        append(s, producer, 0, 0);
+    }
+    storage_settle(s->host);
+    (void)visit_files(s, ".producers", true);
+    for (int life = 0; life < 2; life++) {
+        struct producers *copy = export_at(s, PRODUCERS);
+
+        for (int32_t producer = 0; producer < PRODUCERS; producer++) {
+            forgotten +=
+                is_forgotten(s, copy, producer) + is_forgotten(s, load(s, producer), producer);
+        }
+        producers_expire(copy, INT64_MAX, INT32_MAX);
+        SCENARIO_CHECK(verdict(copy, 0, 0, &offset) == PRODUCER_APPEND,
+                       "the refusal does not expire");
+        producers_free(copy);
+        restart(s);
+    }
+    SCENARIO_CHECK(forgotten > 0, "nothing was lost");
     storage_host_free(s->host);
 }
 
@@ -355,56 +403,155 @@ SCENARIO(spilled_producers_stay_fenced_and_what_cannot_spill_is_refused, SIM_FEW
     storage_host_free(s->host);
 }
 
-SCENARIO(aborted_transactions_that_do_not_fit_keep_only_their_log_offline, SIM_FEW_SEEDS)
+enum { ABORTERS = 3 };
+
+/* Each producer alternates between a batch and an abort. The last one rarely gets a turn, so its transactions span several files. */
+static void abort_some(struct stage *s, int count)
 {
-    enum { ABORTS = 600 };
+    for (int i = 0; i < count; i++) {
+        const int32_t producer = below(s, 200) == 0 ? ABORTERS - 1 : below(s, ABORTERS - 1);
+        const int32_t step = next_sequence(s, producer, plog_end(log_of(s)));
+
+        if (step % 2 == 0) {
+            append(s, producer, step / 2, BATCH_TRANSACTIONAL);
+        } else {
+            abort_transaction(s, producer, 0);
+        }
+        transactions_forget_ended(producers_transactions(plog_producers(log_of(s))),
+                                  plog_end(log_of(s)));
+        run_for(s, below(s, 3));
+    }
+}
+
+/* Compares a lookup with the model, unless it fails. */
+static enum err check_aborted(const struct stage *s, int64_t from, int64_t end, size_t count_max)
+{
+    int64_t begun[ABORTERS] = {-1, -1, -1};
+    struct buf found;
+    struct aborted_lookup k = {.from = from, .end = end, .count_max = count_max, .out = &found};
+    size_t next = 0;
+
+    buf_init(&found, INT32_MAX);
+    (void)plog_aborted_start(log_of(s), &k);
+    for (int i = 0; k.task != NULL; i++) {
+        turn(s, i);
+    }
+    for (int64_t offset = 0; k.err == OK && offset < plog_end(log_of(s)); offset++) {
+        int64_t *first = &begun[s->producer_at[offset]];
+
+        if (*first >= 0 && *first < k.end && offset >= from) {
+            SCENARIO_CHECK(next < aborted_count(&found) &&
+                               aborted_at(&found, next).first_offset == *first &&
+                               aborted_at(&found, next).last_offset == offset,
+                           "the abort at offset %" PRId64 " is missing", offset);
+            next++;
+        }
+        *first = *first < 0 ? offset : -1;
+    }
+    SCENARIO_CHECK(k.err != OK || (next == aborted_count(&found) && k.end > from),
+                   "the lookup has a wrong range");
+    buf_deinit(&found);
+    return k.err;
+}
+
+static int32_t aborted_file_count(const struct stage *s)
+{
+    return aborted_spill_files(plog_producers(log_of(s)))->len;
+}
+
+static void discard_from(const struct stage *s, int64_t offset)
+{
+    struct plog_discard d = {0};
+
+    storage_settle(s->host);
+    for (int i = 0; plog_discard_from(log_of(s), offset, &d) != OK; i++) {
+        turn(s, i);
+    }
+    plog_discard_release(&d);
+    forget_end(s);
+    storage_settle(s->host);
+}
+
+SCENARIO(spilled_aborts_survive_crashes_truncations_and_corruption, SIM_FEW_SEEDS)
+{
     struct stage *s = stage_new(run, LIMIT_BYTES);
 
-    s->host->logs_may_fail = true;
-    for (int i = 0; i < ABORTS; i++) {
-        append(s, 0, i, BATCH_TRANSACTIONAL);
-        abort_transaction(s, 0, 0);
-        /* The state fits in memory only if startup frees the ended transactions. */
-        if (i == ABORTS / 6) {
-            storage_settle(s->host);
+    for (int step = 0; step < 12; step++) {
+        abort_some(s, 400);
+        const int64_t end = plog_end(log_of(s)), from = below(s, (int)end);
+        const int what = below(s, 4);
+
+        SCENARIO_CHECK(check_aborted(s, from, from + 1 + below(s, 600), (size_t)below(s, 50)) == OK,
+                       "%s", err_crumb());
+        if (what == 0) {
+            discard_from(s, end - 1 - below(s, 300));
+        } else if (what == 1) {
             restart(s);
-            SCENARIO_CHECK(plog_is_known(log_of(s)), "the log is offline too early");
         }
     }
     storage_settle(s->host);
+    SCENARIO_CHECK(
+        plog_admits_producer(log_of(s), &(struct batch_header){.producer_id = ABORTERS,
+                                                               .attributes = BATCH_TRANSACTIONAL}),
+        "new transactions are refused");
+    (void)visit_files(s, ".producers", true);
+    SCENARIO_CHECK(check_aborted(s, 0, INT64_MAX, 0) == ERR_IO, "a corrupt file is not noticed");
     restart(s);
-    SCENARIO_CHECK(!plog_is_known(log_of(s)) && plog_state(s->host->logs[LOG + 1].log) == OK,
-                   "the wrong log is offline");
-    storage_settle(s->host);
-    squeeze_limit_set(&s->budget, MEMORY_PRODUCERS, 1 << 20);
-    restart(s);
-    SCENARIO_CHECK(plog_end(log_of(s)) == 2LL * ABORTS, "records are lost");
+    SCENARIO_CHECK(check_aborted(s, 0, INT64_MAX, 0) == OK, "the files are not rebuilt");
     storage_host_free(s->host);
 }
 
-/* A node with 128 MiB, scaled down. */
-SCENARIO(aborted_transactions_may_use_most_of_the_memory, SIM_FEW_SEEDS)
+static void ignore_read(struct plog_read *r)
 {
-    enum { SCALE = 256, ADMITTED = 1000000 / SCALE, STORED = 2800000 / SCALE };
-    const struct batch_header h = {.attributes = BATCH_TRANSACTIONAL};
-    struct stage *s = stage_new(run, 1 << 20);
-    struct memory_budget real;
+    (void)r;
+}
 
-    memory_budget_of(&real, 128 << 20, 1);
-    memory_budget_init(&s->budget, real.total_bytes / SCALE, real.state_bytes / SCALE, 1);
-    s->budget.ceiling_bytes = real.ceiling_bytes / SCALE;
-    for (int i = 1; i <= STORED; i++) {
-        append(s, 0, i - 1, BATCH_TRANSACTIONAL);
-        abort_transaction(s, 0, 0);
-        if (i == ADMITTED || i == STORED) {
-            storage_settle(s->host);
-            SCENARIO_CHECK(storage_crash_and_restart(s->host, 1, true) == OK, "%s", err_crumb());
-            forget_end(s);
-            SCENARIO_CHECK(plog_is_known(log_of(s)) &&
-                               plog_admits_producer(log_of(s), &h) == (i == ADMITTED),
-                           "wrong state after %d aborts", i);
-        }
+SCENARIO(spilled_aborts_are_compacted_away, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+
+    append(s, ABORTERS, 0, 0); /* the only committed value of the key */
+    abort_some(s, 2000);
+    for (int32_t producer = 0; producer < ABORTERS; producer++) {
+        abort_transaction(s, producer, 0);
     }
+    storage_settle(s->host);
+    const int32_t before = aborted_file_count(s);
+
+    for (int i = 0; aborted_file_count(s) >= before || store_is_compacting(s->host->stores[0]);
+         i++) {
+        (void)plog_compact(log_of(s), &(struct plog_compaction){.max_lag_ms = INT64_MAX},
+                           plog_end(log_of(s)));
+        run_for(s, 10);
+        turn(s, i);
+    }
+    struct plog_read r = {
+        .log = log_of(s), .offset_end = 1, .first_whole = true, .done = ignore_read};
+
+    (void)plog_read_start(&r);
+    storage_settle(s->host);
+    SCENARIO_CHECK(r.err == OK && r.bytes > BATCH_HEADER_BYTES,
+                   "an aborted record has replaced the committed one");
+    plog_read_release(&r);
+    storage_host_free(s->host);
+}
+
+SCENARIO(spilled_aborts_that_fit_neither_memory_nor_disk_keep_only_their_log_offline, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+
+    s->host->logs_may_fail = true;
+    break_files(s, SIM_DISK_WRITE, true);
+    abort_some(s, 1200);
+    storage_settle(s->host);
+    SCENARIO_CHECK(storage_crash_and_restart(s->host, 1, false) == OK, "%s", err_crumb());
+    forget_end(s);
+    SCENARIO_CHECK(!plog_is_known(log_of(s)) && plog_state(s->host->logs[LOG + 1].log) == OK,
+                   "the wrong log is offline");
+    storage_settle(s->host);
+    restart(s);
+    SCENARIO_CHECK(plog_end(log_of(s)) == 1200 && check_aborted(s, 0, INT64_MAX, 0) == OK,
+                   "records are lost");
     storage_host_free(s->host);
 }
 
@@ -428,7 +575,34 @@ SCENARIO(spilled_producers_bound_the_checkpoint_of_a_log, SIM_FEW_SEEDS)
     struct producers *copy = export_at(s, BATCHES_MAX);
 
     check_state(s, copy, BATCHES_MAX / 2, BATCHES_MAX);
-    SCENARIO_CHECK(producers_epoch(copy, 2) < 0, "the export is not limited");
+    SCENARIO_CHECK(is_forgotten(s, copy, 2), "the export is not limited");
+    for (int32_t producer = 0; producer < BATCHES_MAX; producer++) {
+        (void)is_forgotten(s, copy, producer);
+    }
     producers_free(copy);
+    storage_host_free(s->host);
+}
+
+SCENARIO(spilled_batches_are_all_known_to_compaction, SIM_FEW_SEEDS)
+{
+    enum { COUNT = 300000, STRIDE = 1001 };
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+    struct spilled_batch *batches = mem_zalloc(COUNT, sizeof(*batches));
+    struct clean_spilled spilled = {0};
+
+    for (int64_t i = 0; i < COUNT; i++) {
+        batches[i].last_offset = i * STRIDE;
+    }
+    ASSERT(env_mkdir(s->host->env, "/spills") == OK);
+    ASSERT(spill_file_append(s->host->env, "/spills", ARRAY_ADD(ARRAY_HEAP, &spilled.files),
+                             batches, COUNT) == OK);
+    ASSERT(clean_spilled_read(&spilled, s->host->env, "/spills") == OK);
+    for (int64_t i = 0; i < COUNT; i++) {
+        SCENARIO_CHECK(
+            clean_spilled_has(&spilled, &(struct batch_header){.base_offset = i * STRIDE}),
+            "batch %" PRId64 " would be removed", i);
+    }
+    clean_spilled_deinit(&spilled);
+    mem_free(batches);
     storage_host_free(s->host);
 }

@@ -97,6 +97,44 @@ TEST(a_manifest_lists_the_last_uploaded_batches_of_idempotent_producers)
     buf_deinit(&out);
 }
 
+/* The clients' clocks are an hour ahead. */
+TEST(a_manifest_has_the_bounds_of_the_producers_that_do_not_fit)
+{
+    enum { BATCHES = 75000, NOW_MS = 1000000, AHEAD_MS = NOW_MS + 3600000 };
+    struct batch_header h = {.attributes = BATCH_LOG_APPEND_TIME,
+                             .base_timestamp = AHEAD_MS,
+                             .max_timestamp = NOW_MS},
+                        bounds = {0};
+    struct producer_duplicate d;
+    struct producers *p;
+    struct buf encoded;
+
+    CHECK_OK(producers_new(0, &p));
+    for (; h.base_offset < BATCHES; h.base_offset++) {
+        h.producer_id = h.base_offset / PRODUCER_BATCHES_SENT;
+        h.base_sequence = (int32_t)(h.base_offset % PRODUCER_BATCHES_SENT);
+        ASSERT(producers_add(p, &h, NOW_MS) == OK);
+    }
+    buf_init(&encoded, REMOTE_MANIFEST_BYTES_MAX);
+    CHECK_OK(remote_manifest_encode_producers(p, BATCHES, &encoded));
+    const struct forgotten omitted = remote_manifest_omitted(
+        &(struct remote_manifest){.range.end = BATCHES, .producers = buf_view(&encoded)});
+
+    producers_clear(p);
+    forgotten_to_header(&omitted, &bounds);
+    CHECK_EQ(producers_check(p, &bounds, &d), PRODUCER_FENCED);
+    CHECK_OK(producers_add(p, &bounds, NOW_MS));
+    h.max_timestamp = INT64_MAX;
+    h.producer_id = (BATCHES - REMOTE_MANIFEST_BATCHES_MAX) / PRODUCER_BATCHES_SENT;
+    CHECK_EQ(producers_check(p, &h, &d), PRODUCER_APPEND);
+    h.producer_id--;
+    CHECK_EQ(producers_check(p, &h, &d), PRODUCER_FORGOTTEN);
+    h.base_timestamp += 5000;
+    CHECK_EQ(producers_check(p, &h, &d), PRODUCER_APPEND);
+    producers_free(p);
+    buf_deinit(&encoded);
+}
+
 TEST(a_manifest_keeps_the_settings_and_notices_any_damage)
 {
     const struct image_config configs[] = {

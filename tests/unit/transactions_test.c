@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "storage/producers/producers.h"
+#include "storage/producers/producers_internal.h"
 #include "tests/harness/test.h"
 
 enum { LOG_MAX = 400, PRODUCERS = 6 };
@@ -405,8 +406,8 @@ TEST(a_truncation_of_committed_markers_reopens_aborted_transactions)
         take(t, &log[i], i);
     }
     transactions_forget_ended(t, 6);
-    CHECK_OK(transactions_recall_aborted(t, 2));
-    CHECK_OK(transactions_recall_aborted(t, 2));
+    CHECK_OK(transactions_recall_aborted(t, transactions_aborted_list(t), 2));
+    CHECK_OK(transactions_recall_aborted(t, transactions_aborted_list(t), 2));
     CHECK_EQ(transactions_stable_end(t, 6), 6);
     transactions_truncate(t, 2);
     CHECK(transactions_begun_at(t, 1) == 0 && transactions_begun_at(t, 2) == 1);

@@ -106,6 +106,7 @@ static enum kafka_error judge(struct vector *v, const struct batch_submission *s
         return KAFKA_NONE;
     case PRODUCER_OUT_OF_ORDER:
         return KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    case PRODUCER_FORGOTTEN:
     case PRODUCER_FENCED:
         return KAFKA_INVALID_PRODUCER_EPOCH;
     }
