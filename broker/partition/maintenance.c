@@ -15,6 +15,7 @@
 #include "broker/partition/in_sync.h"
 #include "broker/partition/partition.h"
 #include "storage/plog_producers.h"
+#include "storage/retention.h"
 #include "storage/store.h"
 
 #include <stdlib.h>
@@ -104,8 +105,12 @@ static void delete_old(struct partition *p)
     r.holds = r.held_from != INT64_MAX;
     int64_t limit = is_tiered ? retain_tiered(p, &r) : INT64_MAX, before = plog_start(p->log);
 
+    limit = MIN(limit, partition_high_watermark(p));
+    if (p->observers != NULL) {
+        limit = observers_deletable_end(p, plog_retained_from(p->log, &r, limit));
+    }
     observers_start_may_move(p, false);
-    enum err e = plog_retain(p->log, &r, MIN(limit, partition_high_watermark(p)));
+    enum err e = plog_retain(p->log, &r, limit);
 
     observers_start_may_move(p, true);
     if (e != OK) {

@@ -169,6 +169,24 @@ int64_t observers_retained_from(struct partition *p)
                : from; /* a required observer could not be allocated, so retention keeps everything */
 }
 
+int64_t observers_deletable_end(struct partition *p, int64_t wanted)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        wanted = o->hooks->deletable_end == NULL ? wanted : o->hooks->deletable_end(o, wanted);
+    }
+    return wanted;
+}
+
+bool observers_hold_removal(struct partition *p, int32_t successor)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if (o->hooks->holds_removal != NULL && o->hooks->holds_removal(o, successor)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void observers_start_may_move(struct partition *p, bool is_after)
 {
     for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {

@@ -39,6 +39,12 @@ struct partition_hooks {
     void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
+    /* Returns how far the records below `wanted` may be deleted now. If that is less, the observer catches up and then calls
+     * trims_advance(). Must not change the observers. */
+    int64_t (*deletable_end)(struct partition_observer *o, int64_t wanted);
+    /* Called before a leader that is being removed transfers its leadership to this node. Returns true to wait; the observer calls
+     * reassignment_apply_continue() later. Must not change the observers. */
+    bool (*holds_removal)(struct partition_observer *o, int32_t successor);
     /* Returns the limit that applies in place of retention.bytes; -1: none. At most one observer may have this hook. */
     int64_t (*retention_bytes)(const struct partition_observer *o);
     /* Called repeatedly before committed records are truncated. Returns true once the observer has durably deleted its files about
@@ -93,4 +99,6 @@ bool observers_hold_transfer(struct partition *p, uint64_t to);
 /* Returns the observer with OBSERVER_KNOWS_REMOTE_LOG, or NULL. */
 struct partition_observer *observers_remote(const struct partition *p);
 int64_t observers_retained_from(struct partition *p);
+int64_t observers_deletable_end(struct partition *p, int64_t wanted);
+bool observers_hold_removal(struct partition *p, int32_t successor);
 void observers_start_may_move(struct partition *p, bool is_after);

@@ -309,7 +309,8 @@ static bool leadership_away(struct partition *p, struct replica_member *wanted, 
         return replica_is_handing_over(&p->replica);
     }
     wanted[count] = (struct replica_member){.id = p->replica.id, .voter = true, .priority = 1};
-    if (change(p, wanted, count + 1) && !observers_hold_transfer(p, successor)) {
+    if (change(p, wanted, count + 1) && !observers_hold_removal(p, replica_node(successor)) &&
+        !observers_hold_transfer(p, successor)) {
         p->lead_offered = true;
         replica_transfer_leadership(&p->replica, successor);
     }

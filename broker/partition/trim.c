@@ -59,11 +59,12 @@ static bool trim_locally(struct partition *p, struct trim *t)
 }
 
 /* The local start of a tiered partition may move only after its log start. Otherwise a crash would leave a hole in the log. */
-static bool awaits_remote(struct partition *p, const struct trim *t)
+static bool must_wait(struct partition *p, const struct trim *t)
 {
     struct partition_observer *o = observers_remote(p);
 
-    return o != NULL && !o->hooks->remote_trim(o, t->log_start);
+    return observers_deletable_end(p, t->log_start) < t->log_start ||
+           (o != NULL && !o->hooks->remote_trim(o, t->log_start));
 }
 
 static void trim_at_owner(struct partition_op *op, struct partition *p)
@@ -82,8 +83,8 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         trim_finish(t, error);
         return;
     }
-    t->awaits_remote = awaits_remote(p, t);
-    if (t->awaits_remote || trim_locally(p, t)) {
+    t->waits = must_wait(p, t);
+    if (t->waits || trim_locally(p, t)) {
         list_add_last(&p->trims_waiting, &t->link);
     }
 }
@@ -104,12 +105,12 @@ void trims_advance(struct partition *p, enum err e)
     for (size_t left = p->trims_waiting.len; left > 0 && !list_empty(&p->trims_waiting); left--) {
         struct trim *t = CONTAINER_OF(list_take(&p->trims_waiting), struct trim, link);
 
-        if (!t->awaits_remote && replica_start_holds(&p->replica, t->log_start, t->mark)) {
+        if (!t->waits && replica_start_holds(&p->replica, t->log_start, t->mark)) {
             trim_finish(t, KAFKA_NONE);
             continue;
         }
-        if (t->awaits_remote && !awaits_remote(p, t)) {
-            t->awaits_remote = false;
+        if (t->waits && !must_wait(p, t)) {
+            t->waits = false;
             if (!trim_locally(p, t)) {
                 continue;
             }

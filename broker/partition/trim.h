@@ -22,7 +22,7 @@ struct trim {
 
     /* Private to trim.c. */
     struct list_link link; /* in partition->trims_waiting */
-    bool awaits_remote;    /* the log start of a tiered partition has not moved yet */
+    bool waits;            /* an observer is not ready for the local start to move */
     uint64_t mark;         /* from replica_start_set(), for replica_start_holds() */
 };
 

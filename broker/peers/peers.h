@@ -56,6 +56,7 @@ enum peer_kind {
     PEER_CALL = 25,
     PEER_STATS = 26,
     PEER_HISTORY = 32,
+    PEER_BAND_INDEX = 42,
     PEER_KIND_MAX = 63
 };
 

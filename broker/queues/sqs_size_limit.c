@@ -79,8 +79,10 @@ void sqs_size_limit_retain(struct share_leader *l)
 
     if (retention.bytes >= 0 && (p->settings.cleanup & CLEANUP_DELETE) != 0) {
         const int64_t oldest = oldest_unfinished(l), before = plog_start(p->log);
+        const int64_t end =
+            observers_deletable_end(p, plog_retained_from(p->log, &retention, oldest));
 
-        (void)plog_retain(p->log, &retention, oldest); /* the next check tries again */
+        (void)plog_retain(p->log, &retention, end); /* the next check tries again */
         ASSERT(plog_start(p->log) <= MAX(oldest, before));
     }
 }

@@ -5,6 +5,7 @@
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/queues/bands/band_block.h"
+#include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "tests/sim/bands_stage.h"
 #include "tests/sim/nemesis.h"
@@ -100,6 +101,7 @@ SCENARIO(bands_find_duplicates_of_spilled_ids, SIM_FEW_SEEDS)
     struct memory_budget *budgets = ARENA_ARRAY(run->arena, struct memory_budget, s.cluster.count);
     uint64_t evictions = 0;
 
+    s.loses_ids = run->seed % 2 == 0;
     s.deletes = run->seed % 4 == 1;
     bands_stage_begin(&s, DEDUP);
     struct nemesis *nemesis = cluster_stage_nemesis(&s.cluster, SECOND_US, SECOND_US);
@@ -213,6 +215,7 @@ SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
 {
     struct bands_stage s = stage_of(run, 3);
 
+    s.loses_ids = true;
     s.deletes = run->seed % 4 == 1;
     bands_stage_begin(&s, DEDUP);
     for (int i = 0; i < 6; i++) {
@@ -227,6 +230,53 @@ SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
             reassign(&s);
         }
     }
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
+}
+
+/* Deletes the originals of some duplicates that no reader has passed yet. */
+static void delete_originals(struct bands_stage *s, int leader)
+{
+    struct delete_records_request rq;
+    struct delete_records_response rs;
+
+    s->deleted_to =
+        bands_stage_last_duplicate(s, partition_high_watermark(bands_stage_partition(s, leader)));
+    delete_records_request_init(&rq);
+    rq.timeout_ms = 10000;
+    rq.topics = delete_records_request_topics_new(s->cluster.run->arena, 1);
+    rq.topics.at[0].name = BYTES(BANDS_TOPIC);
+    rq.topics.at[0].partitions = delete_records_request_partitions_new(s->cluster.run->arena, 1);
+    rq.topics.at[0].partitions.at[0].offset = s->deleted_to;
+    SCENARIO_CHECK(script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs) &&
+                       rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE,
+                   "the trim has failed");
+}
+
+/* The only replica loses power right after a trim, and is then moved twice, perhaps after the records were erased. */
+SCENARIO(bands_keep_the_ids_of_deleted_records_through_power_cuts_and_moves, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 3);
+
+    s.takes = false;
+    s.has_short_segments = run->seed % 2 == 0;
+    bands_stage_begin(&s, DEDUP);
+    script_reassign(s.client, &(struct script_topic){BANDS_TOPIC, 1, {0}, 1, {NULL}});
+    bands_stage_run_for(&s, 4ULL * SECOND_US);
+    int leader = script_leader(s.client, BANDS_TOPIC, 0);
+
+    delete_originals(&s, leader);
+    cluster_stage_power_cut(&s.cluster, leader);
+    sim_run_for(run->sim, (run->seed % 4 != 0 ? 130ULL : 5ULL) * SECOND_US);
+    for (int move = 0; move < 2; move++, leader = (leader + 1) % 3) {
+        script_reassign(s.client,
+                        &(struct script_topic){BANDS_TOPIC, 1, {(leader + 1) % 3}, 1, {NULL}});
+        for (int i = 0; bands_stage_partition(&s, leader) != NULL; i++) {
+            SCENARIO_CHECK(i < 300, "the move does not finish");
+            sim_run_for(run->sim, SECOND_US / 10);
+        }
+    }
+    s.takes = true;
     (void)bands_stage_finish(&s);
     bands_stage_end(&s);
 }

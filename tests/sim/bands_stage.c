@@ -62,10 +62,20 @@ static bool is_duplicate(const struct bands_stage *s, int64_t offset)
            draw(s, offset, 4, 4) == 0;
 }
 
-/* True for a duplicate whose original may have been deleted before a replica saw it. */
+int64_t bands_stage_last_duplicate(const struct bands_stage *s, int64_t end)
+{
+    int64_t offset = MAX(end - 1, 0);
+
+    while (offset > 0 && !is_duplicate(s, offset)) {
+        offset--;
+    }
+    return offset;
+}
+
+/* True for a deleted record. Also for a duplicate of one, if the scenario destroys the index files that may have its id. */
 static bool is_doubtful(const struct bands_stage *s, int64_t offset)
 {
-    return offset < s->deleted_to + (is_duplicate(s, offset) ? REPEAT_DISTANCE : 0);
+    return offset < s->deleted_to + (s->loses_ids && is_duplicate(s, offset) ? REPEAT_DISTANCE : 0);
 }
 
 static void add_record(const struct bands_stage *s, struct batch_builder *b, int64_t offset)
@@ -424,7 +434,8 @@ static void act(struct bands_stage *s, struct bands_user *u, struct partition *p
         save_version(u);
     }
     int64_t start = partition_high_watermark(p) / 2;
-    if (s->deletes && sim_random_below(s->random, 100) == 0 && start > plog_start(p->log)) {
+    if (s->deletes && sim_random_below(s->random, 100) == 0 &&
+        (start = observers_deletable_end(p, start)) > plog_start(p->log)) {
         s->deleted_to = MAX(s->deleted_to, start);
         (void)replica_start_set(&p->replica, start, &mark);
     }

@@ -52,7 +52,7 @@ struct bands_stage {
     int64_t record_count; /* appended up to this offset */
     int64_t delay_ms_max; /* measured from bands_stage_begin() */
     enum bands_order order;
-    bool takes, deletes, loses_records;
+    bool takes, deletes, loses_records, loses_ids;
     bool reorders;           /* the reader changes between PRIORITY and IN ORDER */
     bool has_short_segments; /* short segments give the index many blocks */
     bool stays_open;         /* if false, the state is closed and reopened at random */
@@ -75,3 +75,5 @@ void bands_stage_end(struct bands_stage *s);
 struct partition *bands_stage_partition(const struct bands_stage *s, int broker);
 /* Returns the due time of the record at this offset, or 0 if the record has none. */
 int64_t bands_stage_due_ms(const struct bands_stage *s, int64_t offset);
+/* Returns the offset of the last duplicate below `end`, or 0. */
+int64_t bands_stage_last_duplicate(const struct bands_stage *s, int64_t end);

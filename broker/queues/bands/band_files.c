@@ -64,7 +64,7 @@ enum err band_files_remove(struct env *env, const char *dir, int64_t offset)
 }
 
 enum err band_files_write(struct env *env, const char *dir, struct band_place place,
-                          struct bytes block)
+                          struct bytes block, bool syncs)
 {
     const struct env_slice slice = {(void *)(uintptr_t)block.at, block.len};
     char path[ENV_PATH_BYTES];
@@ -74,8 +74,9 @@ enum err band_files_write(struct env *env, const char *dir, struct band_place pl
     TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
     enum err e = place.position == 0 ? env_truncate(env, file, 0) : OK;
     e = e == OK ? env_write(env, file, &slice, 1, place.position) : e;
+    e = e == OK && syncs ? env_sync(env, file) : e;
     (void)env_close(env, file);
-    return e;
+    return e == OK && syncs && place.position == 0 ? env_sync_dir(env, dir) : e;
 }
 
 static enum err read_block(struct env *env, int file, struct band_place place,
@@ -147,7 +148,7 @@ enum err band_files_look_up(struct env *env, const char *dir, struct band_lookup
 
 /* ---- loading ---- */
 
-/* Blocks may be missing below the log start, because a block without ids is not written once its records are deleted. */
+/* Blocks may be missing below the log start, because a copy leaves out those without ids. */
 static bool fits(const struct band_files *files, const struct band_summary *s)
 {
     const struct band_block *blocks = (const struct band_block *)(const void *)files->blocks.at;

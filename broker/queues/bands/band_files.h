@@ -1,7 +1,8 @@
 /* broker/queues/bands/band_files.h: the files of the band index, `<first offset, 20 digits>.lanes` in the log's directory.
  *
- * A file is a sequence of blocks (broker/queues/bands/band_block.h). Nothing is synced: crash damage is detected by a checksum or by a gap
- * in the offsets, and is rebuilt from the log. The files may be deleted at any time. All functions block.
+ * A file is a sequence of blocks (broker/queues/bands/band_block.h). Crash damage is detected by a checksum or by a gap
+ * in the offsets, and is rebuilt from the log. Only the ids of deleted records cannot be rebuilt, so a queue with de-duplication
+ * syncs its blocks. All functions block.
  */
 #pragma once
 
@@ -25,7 +26,7 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
 /* Writes an encoded block at `place`. Returns ERR_NOT_FOUND if the directory does not exist yet. May also return ERR_NOSPACE or
  * ERR_IO. */
 enum err band_files_write(struct env *env, const char *dir, struct band_place place,
-                          struct bytes block);
+                          struct bytes block, bool syncs);
 /* Reads the block at `place`. Returns ERR_CORRUPT if the block is damaged or its file is missing. May also return ERR_NOMEM, ERR_LIMIT
  * or ERR_IO. */
 enum err band_files_read(struct env *env, const char *dir, struct band_place place,

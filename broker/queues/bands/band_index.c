@@ -1,7 +1,7 @@
 /* broker/queues/bands/band_index.c: reads the log into the band table, and answers the partition's hooks. band_store.h has the states.
  *
  * WORK     In the background, the core indexes READ_BYTES of the log per event loop iteration.
- * MEMORY   Each block takes about 100 bytes. Details stay in memory for the open block, and for up to UNSAVED_MAX unwritten blocks.
+ * MEMORY   Each block takes about 100 bytes. Details stay in memory for the open block, and for up to BAND_UNSAVED_MAX unwritten blocks.
  *          band_memory.c frees more when memory is short.
  * FAILURE  A failed step is retried after RETRY_US. Meanwhile readers get what is already indexed.
  */
@@ -10,15 +10,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/partition/trim.h"
 #include "broker/queues/bands/band_store.h"
 #include "storage/store.h"
 
-enum {
-    READ_BYTES = 256 << 10,
-    UNSAVED_MAX = 32,
-    RETRY_US = 200 * US_PER_MS,
-    WARN_US = 60 * US_PER_S
-};
+enum { READ_BYTES = 256 << 10, RETRY_US = 200 * US_PER_MS, WARN_US = 60 * US_PER_S };
 
 static const struct partition_hooks hooks;
 
@@ -82,6 +78,7 @@ static void lookup_drop(struct band_index *x)
 
 void band_index_unload(struct band_index *x)
 {
+    band_copy_cancel(x);
     lookup_drop(x);
     band_task_detach(&x->read_task);
     read_drop(x);
@@ -93,9 +90,19 @@ void band_index_unload(struct band_index *x)
     (void)band_memory_count(x);
 }
 
+void band_index_reload(const struct partition *p)
+{
+    struct band_index *x = p == NULL ? NULL : index_of(p);
+
+    if (x != NULL && x->state == BAND_INDEX_LOADED) {
+        band_index_fail(x, "read", fail(ERR_CORRUPT, "a file of the queue index is corrupt"));
+        band_index_unload(x);
+    }
+}
+
 /* ---- reading the log ---- */
 
-static int64_t indexable_end(const struct partition *p)
+int64_t band_index_indexable_end(const struct partition *p)
 {
     return MIN(replica_promised(&p->replica), plog_end(p->log));
 }
@@ -112,6 +119,10 @@ static enum err add_batches(struct band_index *x, struct bytes rest)
         TRY(compression_new(&p->core->compression));
     }
     while (batch_next(&rest, &b) == OK) {
+        if (band_copy_start_at_hole(x, b.header.record_count == 0 ? batch_next_offset(&b.header)
+                                                                  : b.header.base_offset)) {
+            return ERR_AGAIN;
+        }
         /* A block must not span segments. Retention deletes whole segments, and uses the due times of a segment's blocks to decide
          * when. */
         if (t->last_is_open && b.header.base_offset >= segment_end) {
@@ -157,6 +168,10 @@ static enum err add_read(struct band_index *x)
         e = add_batches(x, x->read.ranges[i].at);
     }
     lookup_drop(x);
+    if (x->copy.state != COPY_IDLE ||
+        (e == OK && band_copy_start_at_hole(x, x->read.next_offset))) {
+        return ERR_AGAIN;
+    }
     /* Two lookups never follow each other directly, because ids can be spilled only between them. */
     if (e == ERR_AGAIN && x->table.end < x->table.step_end && !had_lookup) {
         TRY(look_up(x));
@@ -203,7 +218,7 @@ static void read_done(struct plog_read *r)
 /* Returns true if there is more to index right away. */
 static bool scan(struct band_index *x)
 {
-    int64_t end = indexable_end(x->partition);
+    int64_t end = band_index_indexable_end(x->partition);
 
     x->promised = band_index_promised(x);
     if (x->is_stuck && timer_pending(&x->retry)) {
@@ -221,7 +236,7 @@ static bool scan(struct band_index *x)
         return false;
     }
     if (x->read_state == READ_NONE && x->table.end < end) {
-        if (band_store_unsaved(x) >= UNSAVED_MAX) {
+        if (band_store_unsaved(x) >= BAND_UNSAVED_MAX) {
             x->is_stuck = x->is_stuck || timer_pending(&x->retry); /* the write has failed */
             x->needs_wake = x->needs_wake || x->is_stuck;
             return false;
@@ -242,23 +257,59 @@ static bool scan(struct band_index *x)
     return x->table.end < end;
 }
 
-/* The ids of deleted records cannot be read from the log again, so their blocks are sealed, and stay until they are written. Returns the
- * offset below which blocks may be dropped. */
-static int64_t keep_unwritten_ids(struct band_index *x, int64_t log_start)
+/* ---- deleted records ---- */
+
+void band_index_skip_to(struct band_index *x, int64_t offset)
 {
     struct band_table *t = &x->table;
+    const int64_t deleted_end = MIN(offset, plog_start(x->partition->log));
 
-    for (size_t i = x->saved; i < band_table_count(t); i++) {
-        const struct band_block *b = band_table_at(t, i);
-
-        if (b->summary.first < log_start && band_id_count(b->detail) > 0) {
-            if (i == band_table_count(t) - 1) {
-                band_table_seal(t);
-            }
-            return b->summary.first;
-        }
+    /* If records were deleted before they were indexed, all blocks go, so that the table does not claim to cover the gap. */
+    if (deleted_end > t->end) {
+        (void)band_table_drop_below(t, INT64_MAX);
+        x->saved = 0;
+        t->from = t->sealed_end = t->end = deleted_end;
+        x->needs_wake = true;
     }
-    return log_start;
+    band_table_skip_to(t, offset);
+}
+
+/* Seals the open block, and so has it written, if it begins below this offset. */
+static void save_below(struct band_index *x, int64_t offset)
+{
+    if (x->table.last_is_open &&
+        band_table_at(&x->table, band_table_count(&x->table) - 1)->summary.first < offset) {
+        band_table_seal(&x->table);
+    }
+}
+
+/* Records are deleted only after their ids are durable. A failing index holds nothing back, because the disk may be full. */
+static int64_t deletable_end(struct partition_observer *o, int64_t wanted)
+{
+    struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
+    const struct partition *p = x->partition;
+    const int64_t end = MAX(band_store_saved_end(x), plog_start(p->log));
+
+    if (p->settings.queue.dedup_ms == 0 || wanted <= end || x->has_write_failed ||
+        band_index_has_failed(x)) {
+        return wanted;
+    }
+    if (wanted > x->wanted_end) {
+        x->wanted_end = wanted;
+        core_chore_wake(&x->chore);
+    }
+    return end;
+}
+
+static void serve_deletions(struct band_index *x)
+{
+    if (x->table.end >= x->wanted_end) {
+        save_below(x, x->wanted_end);
+    }
+    if (deletable_end(&x->observer, x->wanted_end) == x->wanted_end) {
+        x->wanted_end = 0;
+        trims_advance(x->partition, OK);
+    }
 }
 
 static void follow_log_start(struct band_index *x)
@@ -270,11 +321,18 @@ static void follow_log_start(struct band_index *x)
         band_index_unload(x);
         return;
     }
-    /* If records were deleted before they were indexed, all blocks go, so that the table does not claim to cover the gap. */
-    const int64_t needed = start > x->table.end ? start : keep_unwritten_ids(x, start);
+    int64_t needed = start;
 
-    x->needs_wake = x->needs_wake || start > x->table.end;
-    band_table_skip_to(&x->table, start);
+    if (x->partition->settings.queue.dedup_ms == 0) {
+        band_copy_cancel(x);
+        band_index_skip_to(x, start);
+    } else { /* the blocks of deleted records stay until they are written */
+        save_below(x, start);
+        needed = MIN(start, band_store_saved_end(x));
+    }
+    if (start > x->table.end) {
+        band_copy_start(x, start);
+    }
     size_t dropped = band_table_drop_below(&x->table, needed);
     x->saved -= MIN(dropped, x->saved);
     if (band_table_count(&x->table) == 0) {
@@ -319,9 +377,17 @@ static uint64_t work(struct core *c, struct core_chore *chore)
     if (x->state == BAND_INDEX_LOADED) {
         follow_log_start(x);
     }
+    if (x->copy.state != COPY_IDLE) {
+        read_drop(x);
+        lookup_drop(x);
+        band_copy_work(x);
+    }
     if (x->state == BAND_INDEX_LOADED) {
-        more = scan(x);
+        more = x->copy.state == COPY_IDLE && scan(x);
         band_memory_work(x);
+    }
+    if (x->wanted_end > 0) {
+        serve_deletions(x);
     }
     if (x->file_task == NULL && !timer_pending(&x->retry)) {
         band_store_work(x);
@@ -343,6 +409,7 @@ static void index_free(struct band_index *x)
     }
     band_index_unload(x);
     band_task_detach(&x->file_task);
+    band_copy_forget_successor(x);
     partition_unobserve(x->partition, &x->observer);
     core_chore_cancel(&x->chore);
     timer_wheel_cancel(&c->timers, &x->retry);
@@ -378,7 +445,7 @@ static void truncated(struct partition_observer *o)
     if (band_index_is_truncating(x)) {
         x->state = BAND_INDEX_UNLOADED;
     }
-    x->promised = 0;
+    x->promised = x->wanted_end = 0;
     core_chore_wake(&x->chore);
 }
 
@@ -442,8 +509,15 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
     return KAFKA_NOT_ENOUGH_REPLICAS;
 }
 
+static bool holds_removal(struct partition_observer *o, int32_t successor)
+{
+    return band_copy_awaits_successor(CONTAINER_OF(o, struct band_index, observer), successor);
+}
+
 static const struct partition_hooks hooks = {.moved = log_moved,
                                              .admit = admit,
+                                             .deletable_end = deletable_end,
+                                             .holds_removal = holds_removal,
                                              .closed = closed,
                                              .prepare_truncation = prepare_truncation,
                                              .truncated = truncated,
@@ -472,6 +546,7 @@ void band_index_configure(struct partition *p)
     if (x != NULL && !p->settings.queue.enabled && list_empty(&x->listeners)) {
         band_store_remove(x);
         index_free(x);
+        trims_advance(p, OK);
     }
 }
 
@@ -530,7 +605,7 @@ int64_t band_index_promised(const struct band_index *x)
 
 int64_t band_index_goal(const struct band_index *x)
 {
-    return x->is_stuck ? x->table.end : indexable_end(x->partition);
+    return x->is_stuck ? x->table.end : band_index_indexable_end(x->partition);
 }
 
 int64_t band_index_corrupt_offset(const struct band_index *x)

@@ -6,6 +6,7 @@
 #include "broker/queues/bands/band_store.h"
 
 #include "broker/core/core.h"
+#include "storage/retention.h"
 
 enum {
     SPILL_PERCENT = 70,
@@ -114,6 +115,24 @@ static bool cannot_grow(const struct band_index *x, const struct band_id_rules *
                memory_room(account_of(x, MEMORY_DEDUPLICATION));
 }
 
+/* A record that repeats a deleted id can be indexed long after the window: on a replica that lags, or again after a restart. */
+static void trim_ids(struct band_index *x, struct band_id_rules rules)
+{
+    const struct partition *p = x->partition;
+    const int64_t saved_end = band_store_saved_end(x);
+
+    if (x->copy.state != COPY_IDLE || x->table.end < plog_end(p->log) ||
+        p->replica.role.leader < 0) {
+        return;
+    }
+    if (saved_end < x->table.end) {
+        rules.now_ms = MIN(rules.now_ms, plog_segment_created_ms(p->log, saved_end));
+    } else if (!p->replica.role.serving) { /* the leader may have more records */
+        rules.now_ms = MIN(rules.now_ms, plog_stamp_at(p->log, saved_end - 1).append_ms);
+    }
+    band_saved_ids_trim(&x->table.saved_ids, plog_start(p->log), &rules);
+}
+
 static void free_ids(struct band_index *x, bool is_check)
 {
     const struct band_id_rules rules = band_index_id_rules(x->partition);
@@ -132,7 +151,7 @@ static void free_ids(struct band_index *x, bool is_check)
     if (is_check && t->ids.count < t->ids.capacity / 4) {
         (void)band_ids_keep_newest(&t->ids, t->ids.count);
     }
-    band_saved_ids_trim(&t->saved_ids, plog_start(x->partition->log), &rules);
+    trim_ids(x, rules);
     x->memory.live_spilled = band_saved_ids_live(&t->saved_ids, &rules);
 }
 

@@ -52,7 +52,7 @@ void band_saved_ids_trim(struct band_saved_ids *s, int64_t log_start,
     int32_t old = 0;
 
     while (old < s->blocks.len && s->blocks.at[old].end <= log_start &&
-           !is_live(&s->blocks.at[old], rules)) {
+           band_id_is_obsolete(s->blocks.at[old].newest_ms, rules->now_ms, rules->window_ms)) {
         s->count -= s->blocks.at[old++].count;
     }
     drop_first(s, old);

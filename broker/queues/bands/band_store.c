@@ -22,6 +22,7 @@ struct band_task {
     struct band_block block;  /* the result of a READ task */
     struct band_lookup lookup;
     struct band_place place;
+    bool syncs;
     int64_t
         offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
     struct buf bytes; /* the encoded block of a WRITE task */
@@ -115,7 +116,7 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
     case TASK_LOAD:
         return band_files_load(env, dir, &t->files);
     case TASK_WRITE:
-        return band_files_write(env, dir, t->place, buf_view(&t->bytes));
+        return band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs);
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
     case TASK_CLEAR:
@@ -147,6 +148,10 @@ static void loaded(struct band_index *x, struct band_task *t)
     x->saved = band_table_count(&x->table);
     x->next = (struct band_place){0};
     x->removed_below = 0;
+    x->last_file = x->saved == 0 ? 0 : band_table_at(&x->table, x->saved - 1)->place.file;
+    if (t->files.rules.window_ms > 0 && t->files.log_start > 0) {
+        band_copy_start(x, 0);
+    }
     x->state = BAND_INDEX_LOADED;
     x->needs_wake = true;
     x->generation++;
@@ -161,6 +166,7 @@ static void written(struct band_index *x, const struct band_task *t)
     uint32_t end = t->place.position + t->place.bytes;
 
     x->next = (struct band_place){.file = t->place.file, .position = end < FILE_BYTES ? end : 0};
+    x->last_file = t->place.file;
     if (b == NULL) {
         return;
     }
@@ -232,6 +238,7 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
         ASSERT(x->state != BAND_INDEX_LOADED);
         x->state = e == OK || e == ERR_NOT_FOUND ? BAND_INDEX_UNLOADED : BAND_INDEX_LOAD_FAILED;
     }
+    x->has_write_failed = t->kind == TASK_WRITE ? e != OK : x->has_write_failed;
     if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
         band_index_wake_later(x);
     } else if (e != OK) {
@@ -321,6 +328,7 @@ static void write_next(struct band_index *x)
         return;
     }
     t.place.file = t.place.position == 0 ? b->summary.first : t.place.file;
+    t.syncs = x->partition->settings.queue.dedup_ms > 0;
     t.place.bytes = (uint32_t)t.bytes.len;
     x->file_task = task_start(x, t);
 }
@@ -330,6 +338,13 @@ size_t band_store_unsaved(const struct band_index *x)
     return band_table_count(&x->table) - x->saved - (x->table.last_is_open ? 1 : 0);
 }
 
+int64_t band_store_saved_end(const struct band_index *x)
+{
+    return x->saved < band_table_count(&x->table)
+               ? band_table_at(&x->table, x->saved)->summary.first
+               : x->table.end;
+}
+
 static void maintain_files(struct band_index *x)
 {
     /* If every saved block is below the log start, the next one begins a new file. */
@@ -337,6 +352,10 @@ static void maintain_files(struct band_index *x)
 
     if (x->table.saved_ids.blocks.len > 0) {
         needed = MIN(needed, x->table.saved_ids.blocks.at[0].place.file);
+    }
+    if (x->partition->settings.queue.dedup_ms >
+        0) { /* the newest block proves to the next load that no ids are missing */
+        needed = MIN(needed, x->last_file);
     }
     if (needed > x->removed_below) {
         x->removed_below = needed;

@@ -1,4 +1,4 @@
-/* broker/queues/bands/band_store.h: the state of a band index, shared only by band_index.c, band_store.c and band_memory.c.
+/* broker/queues/bands/band_store.h: the state of a band index, shared only by the band_*.c files.
  *
  * band_index.c reads the log into the table. band_store.c moves the table's blocks between memory and disk. A block's summary is always
  * in memory; its detail, which has an entry for each record, may be only on disk. Everything runs on the partition's core.
@@ -8,9 +8,10 @@
  */
 #pragma once
 
+#include "broker/queues/bands/band_copy.h"
 #include "broker/queues/bands/band_index.h"
 
-enum { BAND_CACHED_MAX = 8 };
+enum { BAND_CACHED_MAX = 8, BAND_UNSAVED_MAX = 32 };
 
 enum band_index_state {
     BAND_INDEX_UNLOADED,
@@ -39,10 +40,15 @@ struct band_index {
     bool is_stuck;     /* the table cannot grow until a retry succeeds */
     int64_t promised;  /* see band_index_promised() */
 
+    struct band_copy copy;
+
     /* The state of the index files. */
     size_t saved;           /* number of the table's blocks that are in files */
     struct band_place next; /* where to write the next block; position 0 starts a new file */
     int64_t removed_below;
+    int64_t last_file;  /* the file with the newest block */
+    int64_t wanted_end; /* a deletion waits until the blocks below this offset are written; or 0 */
+    bool has_write_failed;
     struct band_task *file_task, *read_task, *lookup_task;
     size_t lookup_bytes; /* not 0 from the start of a lookup until its result is used */
 
@@ -70,15 +76,22 @@ static inline bool band_index_is_truncating(const struct band_index *x)
 }
 
 struct band_id_rules band_index_id_rules(const struct partition *p);
+int64_t band_index_indexable_end(const struct partition *p);
+/* Advances the end of the table over offsets that the log does not have. */
+void band_index_skip_to(struct band_index *x, int64_t offset);
 /* Logs the failure of a step, at most once a minute, and schedules a retry. */
 void band_index_fail(struct band_index *x, const char *what, enum err e);
 /* Drops the table from memory. A running file task is not cancelled, and the next load waits for that task. */
 void band_index_unload(struct band_index *x);
+/* Loads the index again, which drops its corrupt blocks. `p` may be NULL. */
+void band_index_reload(const struct partition *p);
 
 /* Starts the file task that the state calls for: a load, a write or a removal. No file task may be running. */
 void band_store_work(struct band_index *x);
 /* The number of sealed blocks that are not in a file yet. */
 size_t band_store_unsaved(const struct band_index *x);
+/* All blocks below this offset are written. */
+int64_t band_store_saved_end(const struct band_index *x);
 /* Starts the planned lookup of ids. Its result is stored in x->table.lookup. */
 void band_store_look_up(struct band_index *x);
 /* Empties the cache of details. */

@@ -23,7 +23,10 @@ void band_table_init(struct band_table *t, struct band_files *files)
                              .saved_ids = files->saved_ids};
     size_t count = band_table_count(t);
 
-    t->from = count == 0 ? files->log_start : band_table_at(t, 0)->summary.after;
+    /* With de-duplication, deleted records must be covered too. */
+    const int64_t start = files->rules.window_ms > 0 ? 0 : files->log_start;
+
+    t->from = count == 0 ? start : band_table_at(t, 0)->summary.after;
     t->end = t->sealed_end = count == 0 ? t->from : band_table_at(t, count - 1)->summary.end;
     buf_init(&files->blocks, t->blocks.max);
     files->ids = (struct band_ids){0};
@@ -128,6 +131,32 @@ static enum err fill_to(struct band_table *t, int64_t end, int band)
     while (t->end < end) {
         TRY(add_one(t, band, 0));
     }
+    return OK;
+}
+
+enum err band_table_adopt(struct band_table *t, const struct band_block *b,
+                          const struct band_id_rules *rules)
+{
+    ASSERT(!t->last_is_open && t->end >= b->summary.first && t->end < b->summary.end);
+    /* Ids have no offsets, so some of those taken may be known already. */
+    const uint32_t count = band_id_count(b->detail),
+                   taken = MIN(count, (uint32_t)(b->summary.end - t->end));
+
+    while (t->end < b->summary.end) {
+        TRY(add_one(t, band_at(b->detail, t->end), band_key_at(b->detail, t->end).due_ms));
+    }
+    TRY(band_ids_reserve(&t->ids, taken, rules));
+    for (uint32_t i = count - taken; i < count; i++) {
+        const struct band_id *id = band_id_at(b->detail, i), *known = band_ids_find(&t->ids, id);
+
+        if (known == NULL || known->timestamp_ms != id->timestamp_ms) {
+            band_ids_add(&t->ids, id, rules);
+            TRY(buf_add(&last_block(t)->detail->ids,
+                        (struct bytes){(const uint8_t *)id, sizeof(*id)}));
+            t->has_new_ids = true;
+        }
+    }
+    band_table_seal(t);
     return OK;
 }
 

@@ -52,6 +52,10 @@ enum err band_table_add(struct band_table *t, const struct batch *b,
 /* Adds the ids of the batch's records between t->end and t->step_end to t->lookup.wanted. May return ERR_NOMEM. */
 enum err band_table_collect(struct band_table *t, const struct batch *b,
                             struct compression *compression);
+/* Adds the part of another replica's block from t->end on, which must be inside the block, and seals it. After ERR_NOMEM the table must be
+ * discarded. */
+enum err band_table_adopt(struct band_table *t, const struct band_block *b,
+                          const struct band_id_rules *rules);
 /* Frees all that the table knows about ids. */
 void band_table_forget_ids(struct band_table *t);
 void band_table_seal(struct band_table *t);

@@ -44,9 +44,10 @@ static uint32_t draw_features(struct world *w)
     for (size_t i = 0; i < COUNT_OF(options); i++) {
         features |= world_option(w, options[i].name, options[i].percent) ? options[i].bit : 0;
     }
-    /* Deleting a record also forgets its deduplication id. */
-    return (features & QUEUE_IDS) == 0 && world_option(w, "trims", 25) ? features | QUEUE_TRIMS
-                                                                       : features;
+    /* Only the index files have the ids of deleted records, and that fault removes them from all replicas. */
+    const bool may_trim = (features & QUEUE_IDS) == 0 || !world_has(w, "derived_files");
+
+    return may_trim && world_option(w, "trims", 25) ? features | QUEUE_TRIMS : features;
 }
 
 static void draw(struct world *w, void *state)
