@@ -25,6 +25,7 @@ import format_5
 import format_6
 import format_7
 import format_8
+import format_8_spills
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -299,6 +300,7 @@ def main():
     tests.test(a_cluster_with_a_link_and_tiered_topics_opens_whole, format_8.ARCHIVE, format_8.check)
     for archive in format_6.ARCHIVE, format_8.ARCHIVE:
         tests.test(format_6.restore_from_the_store, archive)
+    tests.test(format_8_spills.spill_files_are_read)
     tests.test(a_cluster_with_sqs_queues_and_a_streams_group_opens_whole)
     tests.end()
 
