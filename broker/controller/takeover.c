@@ -102,7 +102,8 @@ bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t
                                            .term = (int32_t)term,
                                            .forced_term = (int32_t)term,
                                            .first_forced_term = old->takeover.first_forced_term};
-    if (now.takeover.first_forced_term == 0 && image_allows(metadata_draft(m), FEATURE_LEVEL_5)) {
+    if (now.takeover.first_forced_term == 0 &&
+        image_allows(metadata_draft(m), TAKEOVER_REWIND_LEVEL)) {
         now.takeover.first_forced_term = (int32_t)term;
     }
     metadata_put_partition_change(m, topic, partition, &now);

@@ -41,6 +41,9 @@
 #include "broker/image/unknown_takeovers.h"
 #include "broker/metadata/metadata.h"
 
+/* From this level on, every coordinator moves its groups back after a forced recovery. */
+#define TAKEOVER_REWIND_LEVEL FEATURE_LEVEL_5
+
 /* A replica's request for a takeover. */
 struct takeover_request {
     uint64_t replica_id; /* TAKEOVER_UNKNOWN if a leader only reports its term */

@@ -3,7 +3,7 @@
  * STALE    The survey uses the request's metadata image, which may be outdated when the survey ends. So the recovery is recorded only
  *          if the partition has not changed since that image. If the request names the survivor that the operator has confirmed,
  *          the recovery is recorded only if the survey chose the same replica.
- * GROUPS   Below feature level 5, coordinators do not move groups back over lost records. An election is then refused if a group may have
+ * GROUPS   Below TAKEOVER_REWIND_LEVEL, coordinators do not move groups back over lost records. An election is then refused if a group may have
  *          read such records. `weir partition recover`, which names the survivor, moves the groups itself.
  */
 #include "broker/controller/unclean_election.h"
@@ -138,11 +138,11 @@ static void decided(struct metadata_change *change)
     look_for_leaders(&e->timer);
 }
 
-/* ---- consumer groups below feature level 5 ---- */
+/* ---- consumer groups below TAKEOVER_REWIND_LEVEL ---- */
 
 static bool needs_group_check(const struct unclean_election *e, int32_t at)
 {
-    return !image_allows(e->rq->image, FEATURE_LEVEL_5) && e->rows[at].confirmed < 0 &&
+    return !image_allows(e->rq->image, TAKEOVER_REWIND_LEVEL) && e->rows[at].confirmed < 0 &&
            e->rows[at].out->error_code == KAFKA_NONE && !e->survey.rows[at].topic->internal;
 }
 
@@ -151,7 +151,7 @@ static void refuse_for_groups(const struct unclean_election *e, int32_t at)
     const struct survey_row *row = &e->survey.rows[at];
 
     refuse(e->rows[at].out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-           "A consumer group could skip new records, because the upgrade to feature level 5 is not "
+           "A consumer group could skip new records, because the cluster's upgrade is not "
            "finished. Run 'weir partition recover'.");
     log_warn(
         "refusing an unclean election, because a consumer group could skip new records; run 'weir "

@@ -65,7 +65,7 @@ def a_rebuilt_quorum_is_rolled_back():
 
 
 def a_redrive_needs_force_if_the_broker_may_have_forgotten_an_earlier_one():
-    with Node(*SMALL, "producer.id.expiration.ms=1", binary=LAST) as node:
+    with Node(*SMALL, "producer.id.expiration.ms=1", program=LAST) as node:
         retry(node.at, "share", "create", "workers", "jobs", "--attempts", "1")
         weir(node.at, "produce", "jobs", "bad")
         attempt(node.at, "share", "work", "workers", "jobs", "-n", "1", "--", "false")
