@@ -4,7 +4,7 @@
  *          of a share group. A batch is the records of one fetch. The forwarder holds a lock on each record of the batch until it
  *          accepts the record, which removes it from the group, or releases it, so that it is fetched again.
  * STEPS    A step that waits for the group or for a queue ends from the core's mailbox, never inside the module that completed it.
- *          The forwarder keeps no pointer into the image or to the partition between steps.
+ *          The forwarder keeps no pointer into the image between steps.
  */
 #include "broker/sqs/forward/forwarder.h"
 
@@ -36,7 +36,7 @@ static const char *const state_names[] = {
     [FORWARDER_QUEUED] = "queued",     [FORWARDER_SEARCHING] = "searching",
     [FORWARDER_SYNCING] = "syncing",   [FORWARDER_WRITING] = "writing",
     [FORWARDER_COUNTING] = "counting", [FORWARDER_REPORTING] = "reporting",
-    [FORWARDER_DELETING] = "deleting",
+    [FORWARDER_DELETING] = "deleting", [FORWARDER_CONFIRMING] = "confirming",
 };
 
 static void decide_again(struct task *t);
@@ -531,26 +531,60 @@ static void reported(struct task *t)
 /* ---- 5. ending ---- */
 
 /* A task that was never interrupted has removed every message that it copied, even if it was cancelled or left hidden messages behind. */
-static void settle_if_uninterrupted(struct forwarder *f)
+static bool may_settle(const struct forwarder *f)
 {
     const struct forwarding_record *r = image_forwarding(f->pool->core->image, f->topic_id, f->id);
 
-    if (r != NULL && move_is_standard(r) && move_shares_ids(r) &&
-        forwarding_since_ms(r) == r->created_ms && f->is_started && !f->move.was_interrupted &&
-        !f->move.progress.is_settled) {
-        f->move.progress.is_settled = f->move.is_unsaved = true;
+    return r != NULL && move_is_standard(r) && move_shares_ids(r) &&
+           forwarding_since_ms(r) == r->created_ms && f->is_started && !f->move.was_interrupted &&
+           !f->move.progress.is_settled;
+}
+
+static void end_confirmation(struct forward_move *m)
+{
+    if (m->confirming != NULL) {
+        replica_confirm_cancel(&m->confirming->replica, &m->confirmation);
+        partition_leave(m->confirming);
+        m->confirming = NULL;
+    }
+}
+
+static void confirmed(struct replica_confirmation *c, bool leads)
+{
+    struct forwarder *f = CONTAINER_OF(c, struct forwarder, move.confirmation);
+
+    f->move.was_interrupted = !leads;
+    f->move.progress.is_settled = leads;
+    f->move.is_unsaved |= leads;
+    end_confirmation(&f->move);
+    resume(f);
+}
+
+static void settle(struct forwarder *f)
+{
+    struct partition *p = partition_find(f->pool->core, &f->topic_id, f->partition);
+
+    begin_step(f, FORWARDER_CONFIRMING, decide_again);
+    if (replica_is_replicated(&p->replica)) {
+        partition_enter(p);
+        f->move.confirming = p;
+        f->move.confirmation.done = confirmed;
+        replica_confirm(&p->replica, &f->move.confirmation);
+    } else {
+        confirmed(&f->move.confirmation, true);
     }
 }
 
 static void retire(struct forwarder *f)
 {
-    settle_if_uninterrupted(f);
     if (f->kind == FORWARDING_SUBSCRIPTION && !f->is_state_deleted) {
         catch_up(f, delete_state);
     } else if (f->kind == FORWARDING_MOVE_TASK && f->needs_release && !f->move.has_released) {
         /* A failing forwarder keeps its locks until its next fetch, but this task will not fetch again. */
         f->move.has_released = true;
         call_group(f, 0, 0);
+    } else if (may_settle(f)) {
+        settle(f);
     } else if (f->move.is_unsaved) {
         report(f);
     } else {
@@ -648,6 +682,7 @@ void forwarder_wake(struct forwarder *f)
 void forwarder_release(struct forwarder *f)
 {
     task_deinit(&f->task);
+    end_confirmation(&f->move);
     forward_claim_end(&f->claim);
     share_call_end(&f->call);
     forward_batch_deinit(&f->batch);

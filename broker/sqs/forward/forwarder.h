@@ -52,6 +52,7 @@ enum forwarder_state {
     FORWARDER_SYNCING,   /* waits for current metadata */
     FORWARDER_WRITING,   /* the commit of the records in their queues */
     FORWARDER_COUNTING,  /* the number of messages that a move task has left */
+    FORWARDER_CONFIRMING, /* a majority, which confirms that no other leader has continued the task */
     FORWARDER_REPORTING, /* the controller, which stores a move task's progress */
     FORWARDER_DELETING,  /* the deletion of a removed subscription's group */
 };
@@ -59,11 +60,13 @@ enum forwarder_state {
 /* What a forwarder keeps only for a move task. */
 struct forward_move {
     struct move_progress progress;
-    int64_t copied_end;   /* no task has copied a message at or above this offset */
-    bool was_interrupted; /* this task may have copied a message without removing it */
-    bool has_released;    /* the locks were released once after the task ended */
-    bool is_unsaved;      /* the controller lacks this progress */
-    uint64_t reported_us; /* when the last report was sent; 0: never */
+    int64_t copied_end;           /* no task has copied a message at or above this offset */
+    bool was_interrupted;         /* this task may have copied a message without removing it */
+    bool has_released;            /* the locks were released once after the task ended */
+    bool is_unsaved;              /* the controller lacks this progress */
+    uint64_t reported_us;         /* when the last report was sent; 0: never */
+    struct partition *confirming; /* kept in memory during `confirmation` */
+    struct replica_confirmation confirmation;
     struct alter_move_task_response response;
     /* What the last fetch found. A message is new if it arrived after the task began. */
     enum { MOVE_FOUND_OLD, MOVE_FOUND_NOTHING, MOVE_FOUND_ONLY_NEW } found;
