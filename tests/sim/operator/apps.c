@@ -77,6 +77,7 @@ static void register_schema(struct estate *e)
     if (script_try(e->primary->client, any_broker(e), API_REGISTRY_REQUEST, &rq, &rs) &&
         rs.status == HTTP_OK) {
         e->apps->schema = (struct model_schema){(int32_t)command_number(rs.body, "id"), unique};
+        sim_note(e->sim, "schema %" PRIu64 " has id %d", unique, e->apps->schema.id);
         model_new_schema_id(e, e->apps->schema.id);
     }
 }

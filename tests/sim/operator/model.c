@@ -126,7 +126,6 @@ void model_move(struct estate *e, const struct site *from, const struct site *to
     struct model *m = e->model;
 
     m->unguarded |= (m->unguarded & model_place(from)) != 0 ? model_place(to) : 0;
-    m->skips_schemas |= (m->skips_schemas & model_place(from)) != 0 ? model_place(to) : 0;
     model_for_each(e, r)
     {
         if ((r->places & model_place(from)) != 0) {

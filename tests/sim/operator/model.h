@@ -48,7 +48,7 @@ struct model {
     int32_t count;
     uint32_t
         unguarded; /* a bit for each cluster on which the operator has overridden the protection of schema ids */
-    uint32_t skips_schemas; /* a bit for each cluster whose link does without schemas */
+    bool skips_schemas;     /* the link does without schemas, also after a reversal */
     bool has_two_histories; /* uploaded offsets were reused during an outage of the store */
 };
 

@@ -65,6 +65,8 @@ static void check(struct estate *e)
         model_check(e);
     }
     schemas_check(e, e->primary);
+    /* The applications restart after each disaster, so none can have destroyed their current schema. */
+    schemas_require(e, e->primary, &e->model->records[e->model->count - 1]);
     if (e->has_acls) {
         rights_check(e);
         rights_change(e);

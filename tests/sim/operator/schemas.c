@@ -86,7 +86,7 @@ void schemas_check(struct estate *e, const struct site *s)
         }
         previous = r->schema.number;
         if (!resolves(e, s, r) && !schema_id_is_from_range(r->schema.id) &&
-            (e->model->unguarded & model_place(s)) == 0) {
+            !e->model->skips_schemas && (e->model->unguarded & model_place(s)) == 0) {
             import(e, s, export_of(e, (struct model_schema){r->schema.id, sim_now(e->sim)}), false);
             (void)resolves(e, s, r);
         }
@@ -121,7 +121,7 @@ void schemas_mix_with_binary_data(struct estate *e)
         const struct model_record *r = apps_write_with(e, schema);
 
         standby_catch_up(e);
-        if ((e->model->skips_schemas & model_place(e->standby)) == 0) {
+        if (!e->model->skips_schemas) {
             schemas_require(e, e->standby, r);
         }
     }

@@ -52,8 +52,7 @@ static void apply_remedy(struct estate *e, const char *status, const char *topic
                says(e, status, topic, "restored from a backup")) {
         save_and_delete(e, topic);
     } else if (says(e, status, topic, "status 404: Schema")) { /* the primary has lost the schema */
-        e->model->unguarded |= model_place(e->standby);
-        e->model->skips_schemas |= model_place(e->standby);
+        e->model->skips_schemas = true;
         (void)shell_try(e, e->standby, "link alter dr --skip schemas");
     }
 }
