@@ -278,7 +278,8 @@ static void change_arrived(struct core *on, struct message *message)
 {
     struct metadata_change *c = CONTAINER_OF(message, struct metadata_change, message);
     struct metadata *m = on->metadata;
-    enum err e = m->deciding ? skip_ids_if_restored(m) : ERR_NOT_LEADER;
+    /* A node that shuts down to join another quorum will discard its metadata log. */
+    enum err e = m->deciding && !on->node->rejoins ? skip_ids_if_restored(m) : ERR_NOT_LEADER;
 
     e = e == OK ? decide_and_commit(m, c) : e;
     if (e != OK) {
