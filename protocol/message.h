@@ -48,7 +48,9 @@ enum field_flag {
 
 enum { FIELD_NOT_TAGGED = -1 };
 
+struct reading;
 struct struct_info;
+struct writing;
 
 struct field_info {
     const char *name;             /* as Kafka's JSON has it: transactionalId */
@@ -71,6 +73,9 @@ struct struct_info {
     uint16_t field_count, tagged_count;
     uint16_t wire_bytes_min; /* no version takes fewer bytes */
     int32_t unknown_offset;  /* of `struct message_tag *unknown_tags`; -1: no version is flexible */
+    /* Generated code that replaces the walk over `fields` (protocol/message_codec.h). NULL for most structs. */
+    void (*read)(struct reading *c, void *at);
+    void (*write)(struct writing *c, const void *at);
 };
 
 enum message_kind {

@@ -12,16 +12,7 @@
  *          MESSAGE_DEPTH_MAX deep, which protocol/generate.py checks.
  * FAILURE  The reader's sticky error. Once it is set, reads yield zeros and loops end.
  */
-#include "protocol/message_internal.h"
-
-struct reading {
-    struct wire_reader *r;
-    struct arena *arena;
-    size_t budget; /* bytes of arena that this message may still take */
-    int16_t version;
-    bool flexible;
-    bool keep_unknown;
-};
+#include "protocol/message_codec.h"
 
 static void read_struct(struct reading *c, const struct struct_info *s, void *at);
 
@@ -180,7 +171,7 @@ static void read_pointer(struct reading *c, const struct field_info *f, const vo
     *out = at;
 }
 
-static void read_field(struct reading *c, const struct field_info *f, void *at)
+void message_read_field(struct reading *c, const struct field_info *f, void *at)
 {
     if ((f->flags & FIELD_ARRAY) != 0) {
         read_array(c, f, at);
@@ -254,7 +245,7 @@ static struct message_tag **read_tag(struct reading *c, const struct struct_info
     } else if (f != NULL) {
         const uint8_t *outer_end = c->r->end;
         c->r->end = c->r->at + bytes;
-        read_field(c, f, at + f->offset);
+        message_read_field(c, f, at + f->offset);
         if (c->r->at != c->r->end) {
             wire_fail(c->r, ERR_MALFORMED);
         }
@@ -268,7 +259,7 @@ static struct message_tag **read_tag(struct reading *c, const struct struct_info
     return tail;
 }
 
-static void read_tags(struct reading *c, const struct struct_info *s, uint8_t *at)
+void message_read_tags(struct reading *c, const struct struct_info *s, uint8_t *at)
 {
     struct message_tag **tail = (struct message_tag **)(void *)(at + s->unknown_offset);
     uint32_t count = wire_uvarint(c->r);
@@ -286,14 +277,18 @@ static void read_struct(struct reading *c, const struct struct_info *s, void *at
     const struct field_info *f = s->fields;
     const struct field_info *end = f + (s->field_count - s->tagged_count);
 
+    if (s->read != NULL) {
+        s->read(c, at);
+        return;
+    }
     memcpy(at, s->normal, s->bytes);
     for (; f < end; f++) {
         if (field_is_in(f, c->version)) {
-            read_field(c, f, (uint8_t *)at + f->offset);
+            message_read_field(c, f, (uint8_t *)at + f->offset);
         }
     }
     if (c->flexible) {
-        read_tags(c, s, at);
+        message_read_tags(c, s, at);
     }
 }
 

@@ -12,17 +12,7 @@
  * GAPS     Records may stay where they are: their place is noted and their bytes are not copied.
  * DEPTH    write_struct() follows the description's nesting: at most MESSAGE_DEPTH_MAX.
  */
-#include "protocol/message_internal.h"
-
-struct writing {
-    struct wire_writer *w;     /* NULL: only count */
-    struct message_gaps *gaps; /* NULL: records are copied */
-    size_t position;           /* bytes written or counted so far, without gaps */
-    int32_t gap_count;
-    int16_t version;
-    bool flexible;
-    bool leave_gaps;
-};
+#include "protocol/message_codec.h"
 
 static void write_struct(struct writing *c, const struct struct_info *s, const void *at);
 static void write_value(struct writing *c, const struct field_info *f, const void *at);
@@ -103,9 +93,7 @@ static void put_gap(struct writing *c, struct bytes records)
 static void put_error(struct writing *c, int16_t code)
 {
     put_u16(c, (uint16_t)code);
-    if (code != 0 && c->gaps != NULL && c->gaps->on_error != NULL) {
-        c->gaps->on_error(c->gaps->context, code);
-    }
+    writing_note_error(c, code);
 }
 
 /* As much of a string as the protocol can hold. */
@@ -217,7 +205,7 @@ static void write_value(struct writing *c, const struct field_info *f, const voi
     }
 }
 
-static void write_field(struct writing *c, const struct field_info *f, const void *at)
+void message_write_field(struct writing *c, const struct field_info *f, const void *at)
 {
     if ((f->flags & FIELD_ARRAY) != 0) {
         write_array(c, f, at);
@@ -233,10 +221,10 @@ static void write_known_tag(struct writing *c, const struct field_info *f, const
     counted.w = NULL;
     counted.gaps = NULL;
     counted.position = 0;
-    write_field(&counted, f, at);
+    message_write_field(&counted, f, at);
     put_uvarint(c, (uint32_t)f->tag);
     put_uvarint(c, (uint32_t)counted.position);
-    write_field(c, f, at);
+    message_write_field(c, f, at);
 }
 
 /* The kept unknown fields whose tags are below `limit`; returns the rest. */
@@ -257,7 +245,7 @@ static bool tag_is_sent(const struct writing *c, const struct struct_info *s,
     return field_is_in(f, c->version) && !field_is_normal(s, f, at + f->offset);
 }
 
-static void write_tags(struct writing *c, const struct struct_info *s, const uint8_t *at)
+void message_write_tags(struct writing *c, const struct struct_info *s, const uint8_t *at)
 {
     const struct message_tag *unknown =
         *(struct message_tag *const *)(const void *)(at + s->unknown_offset);
@@ -285,17 +273,21 @@ static void write_struct(struct writing *c, const struct struct_info *s, const v
 {
     const struct field_info *untagged_end = s->fields + (s->field_count - s->tagged_count);
 
+    if (s->write != NULL) {
+        s->write(c, at);
+        return;
+    }
     for (const struct field_info *f = s->fields; f < s->fields + s->field_count; f++) {
         const uint8_t *value = (const uint8_t *)at + f->offset;
         if (!field_is_in(f, c->version)) {
             /* What the version cannot say must not have been said. */
             ASSERT((f->flags & FIELD_IGNORABLE) != 0 || field_is_normal(s, f, value));
         } else if (f < untagged_end) {
-            write_field(c, f, value);
+            message_write_field(c, f, value);
         }
     }
     if (c->flexible) {
-        write_tags(c, s, at);
+        message_write_tags(c, s, at);
     }
 }
 
