@@ -70,6 +70,8 @@ static rd_kafka_t *new_client(struct run *r, const char *group)
         {"bootstrap.servers", r->bootstrap},
         {"security.protocol", "SSL"},
         {"ssl.ca.location", r->authority},
+        /* With Nagle's algorithm, which older versions use by default, requests stall for 40 ms. */
+        {"socket.nagle.disable", "true"},
         {"enable.idempotence", group == NULL ? "true" : NULL},
         {"compression.type", group == NULL ? r->codec : NULL},
         {"group.id", group},
