@@ -182,6 +182,14 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
 
 /* ---- errors ---- */
 
+/* Looking at OpenSSL's error queue is much cheaper than clearing it, and it is nearly always empty. */
+static void clear_old_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
 static bool is_disagreement(int reason)
 {
     return reason >= SSL_AD_REASON_OFFSET /* an alert from the peer */ ||
@@ -358,7 +366,7 @@ enum err tls_session_receive(struct tls_session *s, uint8_t *to, size_t len, siz
 
     ASSERT(len > 0);
     check_revocation(s);
-    ERR_clear_error();
+    clear_old_errors();
     s->reads_left = READS_PER_CALL;
     while (have < len && !is_over(s)) {
         /* Read only slightly more than the caller wants, so that little stays in the buffer. */
@@ -438,7 +446,7 @@ enum err tls_session_send(struct tls_session *s, const struct env_slice *slices,
     check_revocation(s);
     TRY(tls_session_flush(s));
     TRY(reserve_output(s, slices, count));
-    ERR_clear_error();
+    clear_old_errors();
     s->reads_left = 0;
     *sent = 0;
     while (has_room && *sent < SEND_BYTES_PER_CALL && s->failed == OK &&

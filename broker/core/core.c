@@ -382,23 +382,42 @@ static void run_local(struct core *c)
              env_now_us(c->env) < until_us);
 }
 
+static void list_turn_hooks(struct core *c)
+{
+    int turns = 0, ends = 0;
+
+    for (int i = 0; i < c->node->part_count; i++) {
+        const struct core_module *module = &c->node->parts[i];
+
+        ASSERT(turns < CORE_TURN_HOOKS_MAX && ends < CORE_TURN_HOOKS_MAX);
+        if (module->turn != NULL) {
+            c->turn_hooks[turns++] = module->turn;
+        }
+        if (module->turn_end != NULL) {
+            c->turn_end_hooks[ends++] = module->turn_end;
+        }
+    }
+    c->turn_hooks[turns] = NULL;
+    c->turn_end_hooks[ends] = NULL;
+    c->hooks_from = c->node->parts;
+}
+
 static void finish_turn(struct core *c)
 {
-    const struct node *n = c->node;
-
-    for (int i = 0; i < n->part_count; i++) {
-        if (n->parts[i].turn != NULL) {
-            err_event_begin();
-            n->parts[i].turn(c);
-        }
+    if (c->hooks_from != c->node->parts) {
+        list_turn_hooks(c);
+    }
+    for (int i = 0; c->turn_hooks[i] != NULL; i++) {
+        err_event_begin();
+        c->turn_hooks[i](c);
     }
     if (c->store != NULL) {
         err_event_begin();
         store_commit(c->store, c->now_us);
     }
     (void)mailbox_flush(c); /* others begin while we send */
-    for (int i = 0; i < n->part_count; i++) {
-        if (n->parts[i].turn_end != NULL && n->parts[i].turn_end(c)) {
+    for (int i = 0; c->turn_end_hooks[i] != NULL; i++) {
+        if (c->turn_end_hooks[i](c)) {
             c->again = true;
         }
     }
@@ -436,6 +455,7 @@ bool core_turn(void *context)
     for (int i = 0; i < n; i++) {
         handle_event(c, &events[i]);
     }
+    (void)drain(c); /* the messages that ended the wait, which would otherwise take another turn */
     if (c->store != NULL) {
         err_event_begin();
         (void)store_take_news(c->store);

@@ -4,7 +4,7 @@
  * memory budget. Nothing of it is touched by another core; what crosses is a message (broker/core/mailbox.h).
  *
  * ONE TURN  1 read the clock  2 drain the mailboxes (bounded)  3 env_poll: sockets, finished jobs
- *           4 timers  5 local messages  6 store_commit(): one journal group for everything appended in this
+ *           4 the mailboxes again, and timers  5 local messages  6 store_commit(): one journal group for everything appended in this
  *           turn  7 flush mailboxes (one wake per core) and sockets (one send per connection)
  *           8 background quanta. While there was traffic between cores within the last millisecond it
  *           watches its mailboxes for up to node.spin_us before it sleeps; idle, it costs nothing.
@@ -39,6 +39,7 @@ enum {
     CORE_MESSAGES_PER_TURN = 256,
     CORE_EVENTS_PER_TURN = 256,
     CORE_TIMERS_PER_TURN = 256,
+    CORE_TURN_HOOKS_MAX = 15,
 };
 
 /* A socket of this core: what env_watch() gets as its tag. */
@@ -174,6 +175,10 @@ struct core {
     bool mailbox_full; /* a ring was full: flush soon */
     bool stop_begun;   /* core 0 */
     bool retiring, parting, stopping, stopped;
+    /* The few modules that run in every turn, so that a turn need not search all modules. Each list ends with NULL. */
+    const struct core_module *hooks_from;
+    void (*turn_hooks[CORE_TURN_HOOKS_MAX + 1])(struct core *c);
+    bool (*turn_end_hooks[CORE_TURN_HOOKS_MAX + 1])(struct core *c);
 };
 
 #define ASSERT_ON_CORE(core) ASSERT(core_is_current(core))
