@@ -39,7 +39,7 @@ LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node|memory_reserve|partition_cores)|broker/peers/peer_(capacity|monitor)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|broker/registry/validation/(record_check|validation_core)|base/tls(_internal|_revocation)?|storage/journal/(member|shared_journal)|broker/peers/peer_history|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log|memory_budget))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node|memory_reserve|partition_cores)|broker/peers/peer_(capacity|monitor)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|broker/registry/validation/(record_check|validation_core)|base/tls(_internal|_revocation)?|storage/journal/(member|shared_journal)|broker/peers/peer_history|broker/clients/core_load|broker/partition/tail_watch|broker/outbound/outbound_core|base/(env_linux\w*|log|memory_budget))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),

@@ -47,7 +47,9 @@ struct mailbox_rings {
     int count;
     int drain_first; /* rotates, so that no sender is always served first */
     bool told_any;
-    void *memory; /* what mem_zalloc() gave; this struct is its first aligned place */
+    struct core *core;
+    struct timer lazy_timer; /* pending after mailbox_send_lazily() */
+    void *memory;            /* what mem_zalloc() gave; this struct is its first aligned place */
     struct outbox outboxes[CORE_COUNT_MAX];
     struct ring inbound[]; /* from core i */
 };
@@ -66,6 +68,7 @@ enum err mailbox_init(struct core *c, struct core *const *peers, int count)
     void *aligned = memory + (past_line == 0 ? 0 : CACHE_LINE_BYTES - past_line);
     struct mailbox_rings *r = aligned;
     r->memory = memory;
+    r->core = c;
     r->peers = peers;
     r->count = count;
     atomic_init(&r->sleeping, true);
@@ -76,6 +79,7 @@ enum err mailbox_init(struct core *c, struct core *const *peers, int count)
 void mailbox_deinit(struct core *c)
 {
     if (c->mailbox.rings != NULL) {
+        timer_wheel_cancel(&c->timers, &c->mailbox.rings->lazy_timer);
         mem_free(c->mailbox.rings->memory);
     }
     c->mailbox = (struct mailbox){0};
@@ -141,6 +145,30 @@ void mailbox_send(struct core *from, int to, struct message *m)
         o->last->next = m;
     }
     o->last = m;
+}
+
+static void wake_for_lazy_messages(struct timer *t)
+{
+    struct mailbox_rings *r = CONTAINER_OF(t, struct mailbox_rings, lazy_timer);
+
+    for (int i = 0; i < r->count; i++) {
+        if (ring_has(ring_to(r->core, i))) {
+            r->outboxes[i].told = r->told_any = true;
+        }
+    }
+}
+
+void mailbox_send_lazily(struct core *from, int to, struct message *m)
+{
+    struct mailbox_rings *r = from->mailbox.rings;
+
+    ASSERT(m->run != NULL && to >= 0 && to < r->count);
+    if (to == from->index || r->outboxes[to].first != NULL || !ring_push(ring_to(from, to), m)) {
+        mailbox_send(from, to, m);
+    } else if (!timer_pending(&r->lazy_timer)) {
+        r->lazy_timer.fire = wake_for_lazy_messages;
+        core_timer(from, &r->lazy_timer, MAILBOX_LAZY_US);
+    }
 }
 
 static void push_overflow(struct outbox *o, struct ring *ring)

@@ -40,7 +40,8 @@ struct target {
     const struct image_topic *image; /* NULL: topic_error says why */
     enum kafka_error topic_error;
     struct session_partition *cached;
-    bool included; /* in the reply */
+    bool begins_topic; /* the target before it, if any, is of another topic */
+    bool included;     /* in the reply */
 };
 
 struct fetching {
@@ -164,7 +165,9 @@ static int32_t replica_of(const struct fetch_request *in)
 
 static bool same_topic(const struct target *a, const struct target *b)
 {
-    return uuid_equal(a->topic_id, b->topic_id) && bytes_equal(a->topic, b->topic);
+    return memcmp(&a->topic_id, &b->topic_id, sizeof(a->topic_id)) == 0 &&
+           a->topic.len == b->topic.len &&
+           (a->topic.at == b->topic.at || bytes_equal(a->topic, b->topic));
 }
 
 static void settle(struct fetch_part *part, enum kafka_error error)
@@ -201,7 +204,8 @@ static void begin_part(struct fetching *f, struct request *rq, int32_t at)
 
     part->diverging_epoch = -1;
     part->near = -1;
-    if (at > 0 && same_topic(t, t - 1)) {
+    t->begins_topic = at == 0 || !same_topic(t, t - 1);
+    if (!t->begins_topic) {
         t->image = t[-1].image;
         t->topic_error = t[-1].topic_error;
     } else {
@@ -315,7 +319,7 @@ static int32_t run_of_topic(const struct fetching *f, int32_t from, int32_t *end
 {
     int32_t included = 0;
 
-    for (*end = from; *end < f->count && same_topic(&f->targets[from], &f->targets[*end]); ++*end) {
+    for (*end = from; *end < f->count && (*end == from || !f->targets[*end].begins_topic); ++*end) {
         included += f->targets[*end].included ? 1 : 0;
     }
     return included;
@@ -428,6 +432,14 @@ static bool choose(struct fetching *f)
     }
     f->out->session_id = f->session_id;
     for (int32_t i = 0; i < f->count; i++) {
+        const struct fetch_part *part = &f->fetch.parts[i];
+        const struct session_partition *cached = f->targets[i].cached;
+
+        if (part->is_at_tail && part->high_watermark == cached->high_watermark &&
+            part->log_start == cached->log_start) {
+            f->targets[i].included = false;
+            continue;
+        }
         struct fetch_response_partition told = {0};
 
         answer(f, i, &told);
@@ -490,6 +502,7 @@ void handle_fetch(struct request *rq, const struct fetch_request *in, struct fet
     f->fetch.bytes_min = (uint64_t)MAX(MIN((int64_t)in->min_bytes, bytes_max), 0);
     f->fetch.done = fetched;
     f->rack = near_replica_wanted(rq->core->config) ? in->rack_id : BYTES("");
+    f->fetch.needs_visits = f->rack.len > 0 || in->weir_lag_probe;
     for (int32_t i = 0; i < f->count; i++) {
         begin_part(f, rq, i);
     }

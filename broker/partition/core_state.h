@@ -32,6 +32,8 @@ struct core_partitions {
     struct copy_space *copy_space;         /* copy_space.h */
     struct remote_cache *remote_cache;     /* remote_cache.h */
     struct fetch_sessions *fetch_sessions; /* fetch_session.h */
+    struct list tail_watches;              /* tail_watch.h: all that this core has allocated */
+    struct map tail_watches_by_key;        /* those that fetches may join */
     struct list machines;                  /* machine.h */
     struct map departed_traffic;           /* traffic.c */
 

@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/partition/near_replica.h"
+#include "broker/partition/tail_watch.h"
 #include "broker/partition/traffic.h"
 
 /* ---- what was read goes home ---- */
@@ -75,8 +76,28 @@ static void chain_home(struct core *on, struct message *m)
 
 void fetch_data_drop(struct core *c)
 {
+    tail_watches_free(c);
     while (!list_empty(&c->partitions.fetches_out)) {
         release(CONTAINER_OF(list_first(&c->partitions.fetches_out), struct fetch_data, out));
+    }
+}
+
+void fetch_data_return_chain(struct core *from, struct fetch_data *first)
+{
+    size_t bytes = 0;
+
+    if (first == NULL || first->home == from || from->node->closing) {
+        release_chain(first);
+        return;
+    }
+    for (const struct fetch_data *d = first; d != NULL; d = d->next) {
+        bytes += d->source.read.bytes;
+    }
+    first->message.run = chain_home;
+    if (bytes <= FETCH_SMALL_BYTES) {
+        mailbox_send_lazily(from, first->home->index, &first->message);
+    } else {
+        mailbox_send(from, first->home->index, &first->message);
     }
 }
 
@@ -94,16 +115,8 @@ void fetch_data_return(struct core *from, struct fetch_part *parts, int32_t coun
             parts[i].data = NULL;
         }
     }
-    for (int i = 0; i < CORE_COUNT_MAX; i++) {
-        if (chains[i] == NULL) {
-            continue;
-        }
-        if (i == from->index || from->node->closing) {
-            release_chain(chains[i]);
-            continue;
-        }
-        chains[i]->message.run = chain_home;
-        mailbox_send(from, i, &chains[i]->message);
+    for (int i = 0; i < node_core_count(from->node); i++) {
+        fetch_data_return_chain(from, chains[i]);
     }
 }
 
@@ -173,18 +186,46 @@ static int64_t end_for(const struct fetch_part *part)
     return part->committed ? part->last_stable : part->high_watermark;
 }
 
+/* Returns NULL if out of memory. */
+static struct fetch_data *data_new(struct partition *p)
+{
+    struct fetch_data *d = mem_alloc(sizeof(*d));
+
+    if (d != NULL) {
+        *d = (struct fetch_data){.home = p->core, .partition = p};
+        partition_enter(p);
+        list_add_last(&d->home->partitions.fetches_out, &d->out);
+    }
+    return d;
+}
+
+struct fetch_data *fetch_data_read_tail(struct partition *p, int64_t offset)
+{
+    int64_t end = partition_last_stable(p);
+    struct fetch_data *d = offset >= plog_start(p->log) && offset < end ? data_new(p) : NULL;
+
+    if (d == NULL) {
+        return NULL;
+    }
+    d->source.read =
+        (struct plog_read){.offset = offset, .offset_end = end, .bytes_max = FETCH_SMALL_BYTES};
+    d->source.committed = true;
+    if (!partition_read_start(p, &d->source) || d->source.read.err != OK ||
+        d->source.read.bytes == 0 || d->source.aborted.len > 0) {
+        release(d);
+        return NULL;
+    }
+    return d;
+}
+
 static void read_some(struct fetch_part *part, struct partition *p)
 {
-    struct fetch_data *d = mem_zalloc(1, sizeof(*d));
+    struct fetch_data *d = data_new(p);
 
     if (d == NULL) {
         finish_visit(part);
         return;
     }
-    partition_enter(p);
-    d->home = p->core;
-    d->partition = p;
-    list_add_last(&d->home->partitions.fetches_out, &d->out);
     d->source = (struct partition_read){.read = {.offset = part->offset,
                                                  .offset_end = end_for(part),
                                                  .bytes_max = part->budget,
@@ -288,6 +329,8 @@ static void confirmed(struct replica_confirmation *c, bool leads)
 
 static void answer(struct fetch_part *part, struct partition *p)
 {
+    tail_watches_publish(p); /* no later answer may show less than this one */
+    part->is_from_leader = p->replica.role.serving;
     part->near = -1;
     part->diverging_epoch = -1;
     part->diverging_end = -1;
@@ -360,6 +403,7 @@ static void visited(struct partition_op *op)
 {
     struct fetch_part *part = CONTAINER_OF(op, struct fetch_part, op);
 
+    part->has_wait = part->has_wait && !part->ended_wait;
     fetch_memory_lend(op->from, fetch_part_bytes(part));
     part->visited(part);
 }
@@ -367,6 +411,11 @@ static void visited(struct partition_op *op)
 void fetch_part_visit(struct core *from, struct fetch_part *part)
 {
     ASSERT(part->data == NULL);
+    if (tail_watch_take_records(part)) {
+        part->op.from = from;
+        visited(&part->op);
+        return;
+    }
     part->op.run = visit;
     part->op.done = visited;
     partition_op_submit(from, &part->op);
@@ -379,6 +428,7 @@ static void back_from_wait(struct core *on, struct message *m)
     struct fetch_part *part = CONTAINER_OF(m, struct fetch_part, wait);
 
     ASSERT(on == part->wait_from);
+    part->has_wait = false;
     part->woken(part);
 }
 
@@ -449,6 +499,7 @@ void fetch_part_wait(struct core *from, struct fetch_part *part)
 
     ASSERT(part->data == NULL && part->wanted > 0);
     part->wait_from = from;
+    part->has_wait = true;
     if (owner == from->index) {
         wait_on_owner(from, &part->wait);
         return;
@@ -459,6 +510,7 @@ void fetch_part_wait(struct core *from, struct fetch_part *part)
 
 void fetches_wake(struct partition *p)
 {
+    tail_watches_publish(p);
     list_for_each (&p->fetch_waiting, link) {
         struct fetch_part *part = CONTAINER_OF(link, struct fetch_part, waiting);
 

@@ -12,6 +12,9 @@
 
 #include "broker/partition/partition_read.h"
 
+/* Up to this many bytes, waking another core costs more than the records do. */
+enum { FETCH_SMALL_BYTES = 16 << 10 };
+
 /* What one read gave. On the owner's heap; borrowed by the fetch until the reply is sent. */
 struct fetch_data {
     struct partition_read source; /* its results are for the borrower to look at */
@@ -42,7 +45,8 @@ struct fetch_part {
     /* For one wait. */
     uint64_t wanted; /* new bytes */
     void (*woken)(struct fetch_part *part);
-    void *context; /* the caller's */
+    void (*outdated)(struct fetch_part *part); /* see tail_watch_join() */
+    void *context;                             /* the caller's */
 
     /* The answer. With an error, and in these only, offsets are -1. */
     enum kafka_error error;
@@ -57,6 +61,13 @@ struct fetch_part {
     bool ended_wait;     /* the visit took it out of its wait */
     bool changed;        /* woken: not because of bytes */
     uint64_t gained;     /* woken: new bytes */
+
+    /* For tail_watch.h. Only the fetch's core uses these, except that a visit sets is_from_leader. */
+    bool is_from_leader;
+    bool has_wait;            /* a wait has neither come back nor been ended */
+    bool is_at_tail;          /* the answer is from the watch, which also replaces the wait */
+    struct tail_watch *watch; /* NULL: none */
+    struct list_link watching;
 
     /* fetch_part.c's own. */
     struct replica_confirmation confirmation;
@@ -84,6 +95,12 @@ void fetch_part_wait(struct core *from, struct fetch_part *part);
 
 /* Gives back what parts[0..count) borrowed; their data is NULL then. On the core `from` of the fetch. */
 void fetch_data_return(struct core *from, struct fetch_part *parts, int32_t count);
+
+/* On the owner. Reads up to FETCH_SMALL_BYTES from `offset`, for a reader of either isolation level. Returns NULL if that takes a
+ * wait, fails, or meets an aborted transaction. */
+struct fetch_data *fetch_data_read_tail(struct partition *p, int64_t offset);
+/* Gives back reads of one core, linked by `next`, that no part holds. `first` may be NULL. */
+void fetch_data_return_chain(struct core *from, struct fetch_data *first);
 
 /* No core runs any more and all connections are closed: frees what was being read or on its way back to this core. */
 void fetch_data_drop(struct core *c);

@@ -11,6 +11,7 @@
  *          and every part waits at its partition. One part alone waits for all the bytes that lack; of
  *          several, each tells of any, and their sum counts. The next round ends the waits that are left.
  *          A reply never leaves while a part is away: `waiting` counts until the last message is back.
+ * TAIL     A fetch that waits for any one byte skips both steps for the parts that their tail watches answer (tail_watch.h).
  * MEMORY   A round reads only with an allowance (broker/core/fetch_memory.h). Without one it still visits its parts, so that
  *          errors are reported and a fetch with nothing to read waits as usual. If there are records, it queues for memory.
  * REMOTE   A fetch that has nothing yet because of a download waits for up to remote.fetch.max.wait.ms, whatever it asked for.
@@ -20,6 +21,7 @@
 #include "broker/partition/fetch_wait.h"
 
 #include "broker/image/config_view.h"
+#include "broker/partition/tail_watch.h"
 
 static void decide(struct fetch *f);
 static void pump(struct fetch *f);
@@ -29,6 +31,11 @@ static void pump(struct fetch *f);
 static size_t room_of(const struct fetch *f)
 {
     return fetch_memory_room(f->rq->core, &f->claim, f->bytes + f->reserved);
+}
+
+static bool has_visited(const struct fetch *f)
+{
+    return f->at_tail < f->live;
 }
 
 static void start_round(struct fetch *f)
@@ -42,6 +49,8 @@ static void start_round(struct fetch *f)
     f->forced = false;
     f->urgent = false;
     f->is_oversized = false;
+    f->is_outdated = false;
+    f->at_tail = 0;
     pump(f);
 }
 
@@ -75,6 +84,9 @@ static void visited(struct fetch_part *part)
     }
     f->urgent =
         f->urgent || part->error != KAFKA_NONE || part->diverging_epoch != -1 || part->near != -1;
+    if (f->uses_watches) {
+        tail_watch_note_visit(f->rq->core, part);
+    }
     if (part->ended_wait) {
         f->waiting--;
     }
@@ -84,7 +96,7 @@ static void visited(struct fetch_part *part)
 /* The first part that has bytes although the round read none. */
 static struct fetch_part *starved(struct fetch *f)
 {
-    for (int32_t i = 0; i < f->count; i++) {
+    for (int32_t i = 0; i < f->count && has_visited(f); i++) {
         if (!f->parts[i].settled && f->parts[i].more) {
             return &f->parts[i];
         }
@@ -102,7 +114,9 @@ static void pump(struct fetch *f)
     while (f->next < f->count && (f->budget > 0 || f->reserved == 0)) {
         struct fetch_part *part = &f->parts[f->next++];
 
-        if (!part->settled) {
+        if (tail_watch_answer(part)) {
+            f->at_tail++;
+        } else if (!part->settled) {
             send_visit(f, part, f->bytes == 0 && f->visiting == 0);
         }
     }
@@ -138,6 +152,24 @@ static void woken(struct fetch_part *part)
     } else if (f->state == FETCH_VISITING && f->next == f->count && f->visiting == 0) {
         decide(f);
     }
+}
+
+static void outdated(struct fetch_part *part)
+{
+    struct fetch *f = part->context;
+
+    f->is_outdated = true;
+    if (f->state == FETCH_WAITING) {
+        start_round(f);
+    }
+}
+
+static void leave_watches(struct fetch *f)
+{
+    for (int32_t i = 0; i < f->count && f->uses_watches; i++) {
+        tail_watch_leave(&f->parts[i]);
+    }
+    f->uses_watches = false;
 }
 
 static void set_timer(struct fetch *f)
@@ -177,7 +209,7 @@ static uint64_t available_bytes(const struct fetch *f)
 {
     uint64_t sum = 0;
 
-    for (int32_t i = 0; i < f->count; i++) {
+    for (int32_t i = 0; i < f->count && f->bytes > 0; i++) {
         const struct fetch_part *part = &f->parts[i];
         const struct plog_read *r = part->data == NULL ? NULL : &part->data->source.read;
 
@@ -192,14 +224,20 @@ static uint64_t available_bytes(const struct fetch *f)
 static void start_wait(struct fetch *f)
 {
     f->gained = available_bytes(f);
-    fetch_data_return(f->rq->core, f->parts, f->count);
+    if (f->bytes > 0) {
+        fetch_data_return(f->rq->core, f->parts, f->count);
+    }
+    if (f->is_outdated) {
+        start_round(f);
+        return;
+    }
     f->state = FETCH_WAITING;
     f->timer.fire = timer_fired;
     set_timer(f);
-    for (int32_t i = 0; i < f->count; i++) {
+    for (int32_t i = 0; i < f->count && has_visited(f); i++) {
         struct fetch_part *part = &f->parts[i];
 
-        if (!part->settled) {
+        if (!part->settled && !part->is_at_tail) {
             part->wanted = f->live == 1 ? f->bytes_min - f->gained : 1;
             f->waiting++;
             fetch_part_wait(f->rq->core, part);
@@ -213,6 +251,7 @@ static void complete(struct fetch *f)
 
     rq->fetch_queued_us = f->claim.since_us;
     f->state = FETCH_DONE;
+    leave_watches(f);
     f->done(f);
     request_release(rq);
 }
@@ -267,7 +306,9 @@ static void decide(struct fetch *f)
         return;
     }
     fetch_memory_finish(rq->core, &f->claim, f->bytes);
-    extend_for_downloads(f);
+    if (has_visited(f)) {
+        extend_for_downloads(f);
+    }
     if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us &&
         available_bytes(f) < f->bytes_min && has_memory_to_wait(f)) {
         start_wait(f);
@@ -282,16 +323,21 @@ void fetch_start(struct fetch *f)
     f->claim.since_us = f->rq->fetch_queued_us;
     f->claim.is_express = f->rq->drains_quickly;
     f->live = 0;
+    f->uses_watches = !f->needs_visits && f->bytes_min == 1 && f->wait_us > 0;
     for (int32_t i = 0; i < f->count; i++) {
         struct fetch_part *part = &f->parts[i];
 
         part->visited = visited;
         part->woken = woken;
+        part->outdated = outdated;
         part->context = f;
         if (!part->settled) {
             f->live++;
             request_uses_partition(f->rq, &part->op.topic_id, part->op.partition);
         }
+    }
+    if (f->uses_watches) {
+        tail_watch_join(f->rq->core, f->parts, f->count);
     }
     request_charge(f->rq);
     request_hold(f->rq);
@@ -300,6 +346,7 @@ void fetch_start(struct fetch *f)
 
 void fetch_end(struct fetch *f)
 {
+    leave_watches(f);
     timer_wheel_cancel(&f->rq->core->timers, &f->timer);
     fetch_memory_release(f->rq->core, &f->claim);
     fetch_memory_return(f->rq->core, f->reserved); /* visits that a node's end cut off */

@@ -19,6 +19,8 @@ struct fetch {
     uint64_t wait_us;   /* 0: answer at once */
     uint64_t bytes_min; /* enough */
     size_t bytes_max;   /* of all parts; the first batch may pass it */
+    bool
+        needs_visits; /* the caller wants more than a tail watch knows: `near` or `transactions_end` */
     void (*done)(struct fetch *f);
 
     /* fetch_wait.c's own. */
@@ -33,6 +35,9 @@ struct fetch {
     int32_t live;          /* parts that are not settled */
     int visiting, waiting; /* parts away on a visit, on a wait */
     bool pumping, forced, urgent;
+    bool uses_watches; /* tail_watch.h */
+    bool is_outdated;  /* a watch has changed since it answered in this round */
+    int32_t at_tail;   /* parts that their watches have answered in this round */
     bool is_oversized; /* a first batch has exceeded its budget in this round */
     bool is_extended;  /* the deadline has been extended for a download */
     uint64_t gained;

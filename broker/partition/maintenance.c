@@ -14,6 +14,7 @@
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/partition.h"
+#include "broker/partition/tail_watch.h"
 #include "storage/plog_producers.h"
 #include "storage/retention.h"
 #include "storage/store.h"
@@ -118,6 +119,7 @@ static void delete_old(struct partition *p)
                   "topic=%.*s partition=%d error=%s", BYTES_ARG(p->topic), p->key.partition,
                   err_name(e));
     } else if (plog_start(p->log) != before) {
+        tail_watches_publish(p);
         log_info(is_tiered ? "uploaded records deleted from the disk" : "old records deleted",
                  "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64 " retention.ms=%" PRId64
                  " retention.bytes=%" PRId64,

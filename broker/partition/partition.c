@@ -18,6 +18,7 @@
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
 #include "broker/partition/reassignment_apply.h"
+#include "broker/partition/tail_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/partition/traffic.h"
 #include "broker/partition/trim.h"
@@ -261,6 +262,7 @@ void partitions_close(struct core *c)
 
         map_remove(&c->partitions.by_key, link);
         maintenance_remove(c, p);
+        tail_watches_close(p);
         timer_wheel_cancel(&c->timers, &p->room_timer);
         room_queue_leave(c, &p->room_waiter);
         observers_closed(p);

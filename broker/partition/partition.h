@@ -54,6 +54,7 @@ struct partition {
     struct list
         room_waiting; /* struct append: not in the log yet, for lack of memory or of a leader; in order */
     struct list fetch_waiting;   /* struct fetch_part */
+    struct list tail_watches;    /* broker/partition/tail_watch.h */
     struct list trims_waiting;   /* struct trim */
     struct list markers_waiting; /* struct marker */
     struct list remote_waits;    /* struct remote_wait: for the remote log to become known */

@@ -18,6 +18,7 @@
 #include "broker/partition/marker.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/reassignment_apply.h"
+#include "broker/partition/tail_watch.h"
 #include "broker/partition/trim.h"
 #include "broker/replica/replica_takeover.h"
 #include "broker/replica/replica_truncation.h"
@@ -66,8 +67,10 @@ void partition_appended(struct partition *p, size_t bytes)
 void partition_log_moved(void *context, enum err e)
 {
     struct partition *p = context;
+    uint64_t visible_before = p->visible_bytes;
 
     if (plog_can_reopen(p->log)) {
+        tail_watches_publish(p);
         partitions_reconcile_soon(p->core);
         return;
     }
@@ -84,6 +87,7 @@ void partition_log_moved(void *context, enum err e)
                  "topic=%.*s partition=%d error=%s waiting=%zu", BYTES_ARG(p->topic),
                  p->key.partition, err_name(e), p->acks_waiting.len + p->write_waiting.len);
     }
+    tail_watches_publish_records(p, p->visible_bytes - visible_before);
     appends_advance(p, e);
     if (p->behind != 0) { /* report at once that a replica has caught up */
         (void)in_sync_check(p);
@@ -130,6 +134,7 @@ void partition_role_changed(void *context)
         image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
     partition_enter(p);
+    tail_watches_publish(p);
     maintenance_replica_moved(p);
     if (topic != NULL) {
         partition_publish_leader(p, topic);

@@ -7,6 +7,7 @@
 
 #include "broker/partition/machine.h"
 #include "broker/partition/remote_log.h"
+#include "broker/partition/tail_watch.h"
 
 static void trim_back_home(struct partition_op *op)
 {
@@ -21,6 +22,9 @@ static void trim_finish(struct trim *t, enum kafka_error error)
 {
     t->error = error;
     t->log_start = error == KAFKA_NONE ? t->log_start : -1;
+    if (t->op.at != NULL) {
+        tail_watches_publish(t->op.at);
+    }
     partition_op_finish(&t->op);
 }
 

@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "broker/image/restored_topics.h"
+#include "broker/partition/tail_watch.h"
 #include "broker/peers/peer_identity.h"
 #include "broker/peers/peers.h"
 
@@ -113,6 +114,9 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
     p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_UNCHECKED) ||
                                              is_resuming || awaits_markers(t));
+    if (p->holds_writes) {
+        tail_watches_publish(p);
+    }
 }
 
 void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_record *folder,

@@ -192,8 +192,9 @@ TEST(bytes_that_come_between_look_and_wait_are_not_missed)
     struct plog *l = rig_log(rig, "t", 1);
     struct served *w = rig_produce(
         rig, 1, 9, rig_produce_one(rig, "t", 1, -1, rig_batch(rig, (struct rig_batch){0})));
-    struct served *s =
-        rig_fetch(rig, 0, 12, rig_fetch_of(rig, "t", 2, at_zero)); /* the visit is on its way */
+    struct fetch_request *in = rig_fetch_of(rig, "t", 2, at_zero);
+    in->min_bytes = 2;                            /* no tail watch */
+    struct served *s = rig_fetch(rig, 0, 12, in); /* the visit is on its way */
     struct rig_message *visit = rig->first;
     CHECK(visit != NULL && visit->next == NULL);
     rig->first = rig->last = NULL;

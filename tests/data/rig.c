@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/image/config_view.h"
 #include "broker/image/image_edit.h"
+#include "broker/partition/tail_watch.h"
 
 enum { RUN_MESSAGES_MAX = 1 << 20 };
 
@@ -69,6 +70,11 @@ void mailbox_send(struct core *from, int to, struct message *m)
         rig->last->next = q;
     }
     rig->last = q;
+}
+
+void mailbox_send_lazily(struct core *from, int to, struct message *m)
+{
+    mailbox_send(from, to, m);
 }
 
 void core_later(struct core *c, struct message *m)
@@ -135,6 +141,7 @@ void rig_end(struct rig *rig)
                 CHECK(list_empty(&p->fetch_waiting) && list_empty(&p->trims_waiting));
             }
         }
+        tail_watches_free(c);
         partitions_close(c);
         fetch_sessions_free(c);
         CHECK_EQ(c->timers.len, 0);

@@ -241,6 +241,21 @@ TEST(what_does_not_fit_waits_and_keeps_its_place)
     quiet_team_free(t, env);
 }
 
+TEST(a_lazy_message_wakes_its_core_only_after_a_while)
+{
+    struct env *env;
+    CHECK_OK(env_linux_new(&env));
+    struct team *t = quiet_team(arena, env);
+    struct letter letter = {.message.run = count_up};
+
+    mailbox_send_lazily(t->cores[0], 1, &letter.message);
+    CHECK(mailbox_flush(t->cores[0]) && !mailbox_is_awake(t->cores[1]));
+    CHECK_EQ(timer_wheel_run(&t->cores[0]->timers, MAILBOX_LAZY_US, 1), 1);
+    CHECK(mailbox_flush(t->cores[0]) && mailbox_is_awake(t->cores[1]));
+    CHECK_EQ(mailbox_drain(t->cores[1], 1), 1);
+    quiet_team_free(t, env);
+}
+
 TEST(a_mailbox_without_memory_is_an_error)
 {
     static struct core c;
