@@ -334,10 +334,10 @@ void fetch_start(struct fetch *f)
         if (!part->settled) {
             f->live++;
             request_uses_partition(f->rq, &part->op.topic_id, part->op.partition);
+            if (f->uses_watches) {
+                tail_watch_join(f->rq->core, part);
+            }
         }
-    }
-    if (f->uses_watches) {
-        tail_watch_join(f->rq->core, f->parts, f->count);
     }
     request_charge(f->rq);
     request_hold(f->rq);

@@ -275,7 +275,7 @@ void tail_watches_free(struct core *c)
 
 /* ---- the home: answering ---- */
 
-static void join(struct core *c, struct fetch_part *part)
+void tail_watch_join(struct core *c, struct fetch_part *part)
 {
     struct tail_watch *w = find(c, &part->op);
 
@@ -284,21 +284,7 @@ static void join(struct core *c, struct fetch_part *part)
         part->watch = w;
         list_add_last(&w->parts, &part->watching);
         w->was_used = true;
-    }
-}
-
-/* Each store of a count is a memory barrier. In the first loop, it would keep the cache misses from overlapping. */
-void tail_watch_join(struct core *c, struct fetch_part *parts, int32_t count)
-{
-    for (int32_t i = 0; i < count; i++) {
-        if (!parts[i].settled) {
-            join(c, &parts[i]);
-        }
-    }
-    for (int32_t i = 0; i < count; i++) {
-        if (parts[i].watch != NULL) {
-            parts[i].watch->reader_count = parts[i].watch->parts.len;
-        }
+        w->reader_count = w->parts.len;
     }
 }
 

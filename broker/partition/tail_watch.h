@@ -20,9 +20,9 @@ enum {
 
 /* ---- on the fetch's core ---- */
 
-/* Adds each part that is not settled to its partition's watch, if there is one. Until tail_watch_leave(), part->outdated() is called if an answer of
+/* Adds the part to its partition's watch, if there is one. Until tail_watch_leave(), part->outdated() is called if an answer of
  * tail_watch_answer() no longer holds. */
-void tail_watch_join(struct core *c, struct fetch_part *parts, int32_t count);
+void tail_watch_join(struct core *c, struct fetch_part *part);
 /* Does nothing if the part has no watch. */
 void tail_watch_leave(struct fetch_part *part);
 /* Fills in the part's answer if there is nothing to read. Sets part->is_at_tail, and returns it. */
