@@ -143,7 +143,7 @@ paths:
                 node: {type: integer, description: "Only the drain or addition of this node"}
                 dry_run: {type: boolean}
       responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/RevertedMove"}}}}}}}
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/BalancerCancellation"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
   /topics:
     get:
@@ -1309,14 +1309,11 @@ components:
       required: [result]
       properties:
         result: {type: string}
-    RevertedMove:
-      required: [topic, partition, from, to, result]
+    BalancerCancellation:
+      required: [result, reverted_moves]
       properties:
-        topic: {type: string}
-        partition: {type: integer}
-        from: {type: array, items: {type: integer}}
-        to: {type: array, items: {type: integer}}
         result: {type: string}
+        reverted_moves: {type: integer}
     Election:
       required: [topic, partition, from, to, result]
       properties:

@@ -347,7 +347,7 @@ def three_nodes_of_which_one_dies():
         assert one.post("/balancer/pause") == [{"result": "paused"}]
         balancer, = two.get("/balancer")
         assert (balancer["state"], [move["manual"] for move in balancer["moves"]]) == ("paused", [True]), balancer
-        assert one.post("/balancer/cancel") == [] and one.post("/balancer/resume") == [{"result": "resumed"}]
+        assert one.post("/balancer/cancel")[0]["reverted_moves"] == 0 and one.post("/balancer/resume") == [{"result": "resumed"}]
         cluster.members[2].start()
         until(lambda: one.ask("GET", "/reassignments")[1].get("items") == [], "the end of the reassignment")
         until(lambda: one.status("POST", "/partitions/elect") == 200, "an election")

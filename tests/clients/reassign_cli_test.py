@@ -54,6 +54,10 @@ def a_throttled_move_can_be_cancelled(cluster):
     assert partitions(at, "slow")[0]["replicas"] == [1]
     wait_for_throttles(at, "slow", [])
     assert "no reassignment" in weir(at, "partition", "move", "slow", "--cancel")[1]
+    with Running(command(at, "topic", "alter", "slow", "-r", "2", "--throttle", "1KiB")) as growth:
+        until(lambda: rows(at, "partition", "move", "slow", "--cancel", "--dry-run"), "the growth to start")
+        assert [r["to"] for r in rows(at, "partition", "move", "slow", "--cancel")] == [[1]]
+        assert growth.process.wait(WAIT_S) == REFUSED, growth.errors()
 
 
 def a_waiting_move_says_why_and_leaders_can_be_elected(cluster):
@@ -100,7 +104,7 @@ def a_drain_is_interrupted_and_repeated(cluster, has_balancer):
         with start_slowly() as cancelled:
             until(is_moving, "the move")
             until(lambda: "node 3 is leaving" in weir(at, "balancer", "status")[0], "the reason")
-            assert rows(at, "balancer", "cancel", "3")[0]["result"] == "cancelled"
+            assert rows(at, "balancer", "cancel", "3")[0]["reverted_moves"] > 0
             assert cancelled.process.wait(WAIT_S) == REFUSED and "was cancelled" in cancelled.errors(), cancelled.errors()
         until(lambda: not is_moving(), "the reverted move")
     else:

@@ -90,40 +90,6 @@ int balancer_alter(struct cli *c, const struct alter_balancer_request *rq,
     return cli_check_kafka(c, bytes_of(c->command->verb), out->error_code, out->error_message);
 }
 
-int balancer_cancel(struct cli *c, struct alter_balancer_request rq)
-{
-    struct alter_balancer_response rs;
-    struct move_plan reverted;
-
-    rq.action = BALANCER_CANCEL;
-    rq.validate_only = cli_has(c, CLI_OPT_DRY_RUN);
-    CLI_TRY(balancer_alter(c, &rq, &rs));
-    CLI_TRY(balancer_moves(c, &rs, &reverted));
-    if (rs.is_paused) {
-        cli_note(c, "the balancer %s paused until 'weir balancer resume'",
-                 rq.validate_only ? "would be" : "is");
-    }
-    if (reverted.count == 0 && c->format == CLI_TABLE) {
-        cli_note(c, "the balancer has no running move to revert");
-        return CLI_OK;
-    }
-    return moves_print(c, &reverted, rq.validate_only ? "planned" : "cancelled");
-}
-
-int balancer_moves(struct cli *c, const struct alter_balancer_response *rs, struct move_plan *out)
-{
-    *out = (struct move_plan){ARENA_ARRAY(c->arena, struct move, rs->moves.len), rs->moves.len};
-    if (out->at == NULL) {
-        return cli_no_memory(c);
-    }
-    for (int32_t i = 0; i < out->count; i++) {
-        const struct alter_balancer_response_move *m = &rs->moves.at[i];
-
-        out->at[i] = (struct move){m->topic, m->partition, m->from, m->to, m->reason};
-    }
-    return CLI_OK;
-}
-
 bool balancer_names_topic(const struct alter_balancer_request *rq, struct bytes topic)
 {
     for (int32_t i = 0; i < rq->topics.len; i++) {

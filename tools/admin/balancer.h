@@ -21,10 +21,6 @@ int balancer_send(struct cli *c, const struct alter_balancer_request *rq,
                   struct alter_balancer_response *out);
 int balancer_alter(struct cli *c, const struct alter_balancer_request *rq,
                    struct alter_balancer_response *out);
-/* Sends a BALANCER_CANCEL request, or validates it with --dry-run, and prints the reverted moves. */
-int balancer_cancel(struct cli *c, struct alter_balancer_request rq);
-/* Converts the response's moves for moves.h. */
-int balancer_moves(struct cli *c, const struct alter_balancer_response *rs, struct move_plan *out);
 
 bool balancer_names_topic(const struct alter_balancer_request *rq, struct bytes topic);
 /* True if an intent of this request's kind is open for its node or one of its topics. */

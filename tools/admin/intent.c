@@ -56,6 +56,21 @@ static void warn_of_full_disks(const struct cli *c, const struct alter_balancer_
     }
 }
 
+static int take_moves(struct cli *c, const struct alter_balancer_response *rs,
+                      struct move_plan *out)
+{
+    *out = (struct move_plan){ARENA_ARRAY(c->arena, struct move, rs->moves.len), rs->moves.len};
+    if (out->at == NULL) {
+        return cli_no_memory(c);
+    }
+    for (int32_t i = 0; i < out->count; i++) {
+        const struct alter_balancer_response_move *m = &rs->moves.at[i];
+
+        out->at[i] = (struct move){m->topic, m->partition, m->from, m->to, m->reason};
+    }
+    return CLI_OK;
+}
+
 int intent_plan(struct cli *c, struct intent *i)
 {
     const struct alter_balancer_response *preview = &i->preview;
@@ -79,7 +94,7 @@ int intent_plan(struct cli *c, struct intent *i)
         return CLI_REFUSED;
     }
     warn_of_full_disks(c, preview);
-    return balancer_moves(c, preview, &i->plan);
+    return take_moves(c, preview, &i->plan);
 }
 
 static int print_plan(struct cli *c, const struct intent *i)

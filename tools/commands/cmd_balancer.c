@@ -46,11 +46,23 @@ int command_balancer_unpin(struct cli *c)
 
 int command_balancer_cancel(struct cli *c)
 {
-    struct alter_balancer_request rq = {.node_id = -1};
+    static const struct cli_column columns[] = {{"RESULT", "result", CLI_TEXT},
+                                                {"REVERTED-MOVES", "reverted_moves", CLI_NUMBER}};
+    struct alter_balancer_request rq = {
+        .action = BALANCER_CANCEL, .node_id = -1, .validate_only = cli_has(c, CLI_OPT_DRY_RUN)};
+    struct alter_balancer_response rs;
 
     CLI_TRY(c->argument_count > 0 ? node_id_argument(c, &rq.node_id) : CLI_OK);
     CLI_TRY(balancer_connect(c));
-    return balancer_cancel(c, rq);
+    CLI_TRY(balancer_alter(c, &rq, &rs));
+    if (rs.is_paused) {
+        cli_note(c, "the balancer is paused until 'weir balancer resume'");
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+
+    cli_cell(t, rq.validate_only ? BYTES("planned") : BYTES("cancelled"));
+    cli_cell_number(t, rs.move_count);
+    return cli_table_end(t);
 }
 
 /* ---- maintenance ---- */

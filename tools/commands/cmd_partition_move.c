@@ -126,10 +126,16 @@ static int cancel(struct cli *c)
     CLI_TRY(plan_topic(c, NULL, &plan));
     CLI_TRY(cli_check(c, balancer_describe_if_any(c, &balancer), "balancer"));
     if (balancer != NULL && balancer_has_intent(balancer, &factor) &&
-        !cli_has(c, CLI_OPT_PARTITIONS)) {
-        return balancer_cancel(c, factor);
-    }
-    if (balancer != NULL && has_move(balancer, &factor, false)) {
+        !cli_has(c, CLI_OPT_PARTITIONS) && !cli_has(c, CLI_OPT_DRY_RUN)) {
+        const struct alter_balancer_request rq = {
+            .action = BALANCER_CANCEL, .node_id = -1, .topics = factor.topics};
+        struct alter_balancer_response rs;
+
+        CLI_TRY(balancer_alter(c, &rq, &rs));
+        if (!has_move(balancer, &rq, true)) {
+            return moves_print(c, &plan, "cancelled");
+        }
+    } else if (balancer != NULL && has_move(balancer, &factor, false)) {
         cli_note(c, "the balancer may start its moves again; 'weir balancer cancel' prevents that");
     }
     if (plan.count == 0) {

@@ -4,7 +4,7 @@ import { action } from "./actions.js";
 import { dryRun, getOne, post } from "./api.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
-import { UNKNOWN, ago, byteRate, bytes, count, duration, plural, readable, sentence } from "./format.js";
+import { UNKNOWN, ago, byteRate, bytes, count, duration, plural, sentence } from "./format.js";
 import { listing, pageOf, table } from "./table.js";
 import { badge, card, code, emptyState, figures, link, meter, muted, notice, topicLink, withCommands } from "./widgets.js";
 
@@ -60,13 +60,13 @@ function openCancel() {
     action: "Revert moves",
     danger: true,
     needs: () => CHANGE,
-    fields: () => h("p", "All goals except maintenance are dropped. Finished moves stay, and so do moves that a user started."),
+    fields: () => h("p", "All goals except maintenance are dropped. Finished moves stay, and so do moves that a user started. ",
+      "Cancelling automatic work also pauses the balancer."),
     preview: {
       load: () => dryRun(["balancer", "cancel"]),
-      view: ({ total, messages }) => [notice("info", `${plural(total, "running move")} will be reverted.`),
-        messages.map((text) => notice("warn", withCommands(readable(text))))],
+      view: ({ items }) => notice("info", `${plural(items[0].reverted_moves, "running move")} will be reverted.`),
     },
-    submit: async () => `Cancelled the work, and reverted ${plural((await post(["balancer", "cancel"])).total, "move")}.`,
+    submit: async () => `Cancelled the work, and reverted ${plural((await post(["balancer", "cancel"])).items[0].reverted_moves, "move")}.`,
   });
 }
 
