@@ -42,7 +42,7 @@
 #include "broker/metadata/metadata.h"
 
 /* From this level on, every coordinator moves its groups back after a forced recovery. */
-#define TAKEOVER_REWIND_LEVEL FEATURE_LEVEL_5
+#define TAKEOVER_REWIND_LEVEL FEATURE_LEVEL_6
 
 /* A replica's request for a takeover. */
 struct takeover_request {
