@@ -11,6 +11,8 @@ enum {
     FETCH_VERSION = 12,
     FETCH_BYTES = 50 << 20,
     FETCH_WAIT_MS = 500,
+    LONG_WAIT_MS = 6000,
+    PADDING_TOPICS = 20000, /* each has 3 bytes on the wire, and many more when it is decoded */
     ARENA_BYTES = 64 << 20,
     STEP_US = 200 * MS_US,
 };
@@ -26,7 +28,7 @@ struct bulk_reader {
     int fetches;       /* the number of fetches in the next burst */
     uint64_t stall_us; /* the pause after the next burst */
     uint64_t stalled_until_us, ask_us;
-    bool has_left, is_stopping;
+    bool wants_wait, has_left, is_stopping;
 };
 
 void bulk_model_add(struct bulk_model *m, int32_t partition, int64_t offset, int64_t serial)
@@ -112,6 +114,13 @@ static void send_fetch(struct bulk_reader *r)
         rq.topics.at[0].partitions.at[p].fetch_offset = r->next[p];
         rq.topics.at[0].partitions.at[p].partition_max_bytes = FETCH_BYTES;
     }
+    if (r->wants_wait) {
+        r->wants_wait = false;
+        rq.max_wait_ms = LONG_WAIT_MS;
+        rq.min_bytes = FETCH_BYTES;
+        rq.topics.at[0].partitions.len = 1;
+        rq.forgotten_topics_data = fetch_request_forgotten_topics_new(&r->arena, PADDING_TOPICS);
+    }
     kafka_link_send(&r->link, API_FETCH, FETCH_VERSION, &rq, r->replays);
 }
 
@@ -160,9 +169,9 @@ static bool step(void *context)
         }
         (void)env_watch(l->env, l->poller, l->socket, ENV_READABLE, l);
     }
-    if (!r->has_left && bulk_reader_behind(r) >= 0 && l->waiting_count == 0 &&
+    if (!r->has_left && (r->wants_wait || bulk_reader_behind(r) >= 0) && l->waiting_count == 0 &&
         env_now_us(l->env) >= r->ask_us) {
-        ask(r, bulk_reader_behind(r));
+        ask(r, r->wants_wait ? 0 : bulk_reader_behind(r));
     }
     kafka_link_poll(l, STEP_US);
     return !r->is_stopping;
@@ -204,7 +213,14 @@ void bulk_reader_replay(struct bulk_reader *r, int fetches, uint64_t stall_us)
     r->replays++;
     r->fetches = fetches;
     r->stall_us = stall_us;
-    r->has_left = false;
+    r->has_left = r->wants_wait = false;
+}
+
+void bulk_reader_wait(struct bulk_reader *r)
+{
+    bulk_reader_replay(r, 1, 0);
+    memcpy(r->next, r->model->ends, sizeof(r->next));
+    r->wants_wait = true;
 }
 
 void bulk_reader_leave(struct bulk_reader *r)

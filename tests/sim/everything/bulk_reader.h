@@ -31,6 +31,8 @@ void bulk_reader_free(struct bulk_reader *r);
 /* The reader starts again at the first offset and sends `fetches` requests at once. Then it reads
  * nothing for `stall_us`. */
 void bulk_reader_replay(struct bulk_reader *r, int fetches, uint64_t stall_us);
+/* The reader skips to the end of partition 0, and waits there once, with a fetch that takes about 1 MiB of the broker's memory. */
+void bulk_reader_wait(struct bulk_reader *r);
 /* The reader closes its connection, and sends nothing until the next replay. */
 void bulk_reader_leave(struct bulk_reader *r);
 /* Returns a partition that the reader has not read to the end, or -1. */

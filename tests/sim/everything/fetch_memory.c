@@ -3,6 +3,8 @@
  * CHECKED  Always: a core lends no more than its budget and the margin above it, and no fetch stays queued while there is room.
  *          In the end: the reader that reads gets every record, although the others may never read again. The counters equal the
  *          records that the logs have really lent, and return to zero once the readers have left.
+ * CROWDS   With that option, more fetches wait than fit in memory. They stay within their limit, and return their memory. In the end
+ *          those readers all read the topic from its start, after a restart has emptied a leader's cache.
  */
 #include "broker/core/node.h"
 #include "broker/partition/fetch_part.h"
@@ -16,6 +18,7 @@ enum {
     LARGE_VALUE_BYTES = 70000,
     SMALL_VALUE_BYTES = 100,
     STALLERS = 12,
+    CROWD = 12,
     BURST_MAX = 3,
     BURSTS_MAX = 3, /* per seed, because each sends megabytes through the simulated network */
     BURST_PERCENT = 12,
@@ -31,6 +34,8 @@ enum {
 struct memory {
     struct bulk_model model;
     struct bulk_reader *healthy, *stallers[STALLERS];
+    struct bulk_reader *crowd[CROWD];
+    int crowd_count;
     int64_t sent;
     int bursts;
     /* Each broker's highest limit so far. Adding partitions lowers the limit, but responses keep
@@ -93,6 +98,16 @@ static void start(struct world *w, void *state)
     for (int i = 0; i < STALLERS; i++) {
         m->stallers[i] = bulk_reader_new(w, machine, &m->model);
     }
+    while (world_has(w, "crowds") && m->crowd_count < CROWD) {
+        m->crowd[m->crowd_count++] = bulk_reader_new(w, machine, &m->model);
+    }
+}
+
+static void crowd_waits(struct memory *m)
+{
+    for (int i = 0; i < m->crowd_count; i++) {
+        bulk_reader_wait(m->crowd[i]);
+    }
 }
 
 static void act(struct world *w, void *state)
@@ -108,6 +123,9 @@ static void act(struct world *w, void *state)
     const bool is_burst = m->bursts < BURSTS_MAX && !world_chance(w, LEAVE_PERCENT);
 
     m->bursts += is_burst;
+    if (is_burst) {
+        crowd_waits(m);
+    }
     bulk_reader_replay(m->healthy, 1, 0);
     for (int i = 0; i < STALLERS; i++) {
         if (is_burst) {
@@ -152,6 +170,12 @@ static void watch(struct world *w, void *state)
     for (int b = 0; b < w->cluster.count; b++) {
         const struct node *n = w->cluster.brokers[b].node;
 
+        if (n != NULL && m->crowd_count > 0) {
+            const size_t waiting = memory_budget_used(&n->memory, MEMORY_WAITING_FETCHES);
+
+            SCENARIO_CHECK(waiting <= memory_budget_limit_max(&n->memory, MEMORY_WAITING_FETCHES),
+                           "waiting fetches hold %zu bytes of broker %d", waiting, b);
+        }
         for (int i = 0; n != NULL && !n->closing && i < node_core_count(n); i++) {
             const struct fetch_memory *f = &node_core(n, i)->fetch_memory;
 
@@ -161,11 +185,38 @@ static void watch(struct world *w, void *state)
     }
 }
 
+static bool has_few_waiting(void *node)
+{
+    size_t bytes = 0;
+
+    for (int i = 0; i < node_core_count(node); i++) {
+        bytes += node_core(node, i)->memory[MEMORY_WAITING_FETCHES].bytes;
+    }
+    return bytes < MIB / 2;
+}
+
+static void crowd_reads_backlog(struct world *w, struct memory *m)
+{
+    const int leader = script_serving(w->admin, BULK_TOPIC, 0);
+
+    if (leader >= 0) {
+        world_restart(w, leader, SECOND_US);
+    }
+    for (int i = 0; i < m->crowd_count; i++) {
+        bulk_reader_replay(m->crowd[i], 1, 0);
+    }
+}
+
 /* The stallers never read again, so they keep their memory until the broker closes their connections. */
 static void quiet(struct world *w, void *state)
 {
     struct memory *m = state;
 
+    if (m->crowd_count > 0) {
+        crowd_waits(m);
+        sim_run_for(w->sim, 2 * SECOND_US);
+        crowd_reads_backlog(w, m);
+    }
     for (int i = 0; i < STALLERS; i++) {
         bulk_reader_replay(m->stallers[i], BURST_MAX, FOR_EVER_US);
     }
@@ -175,8 +226,12 @@ static void quiet(struct world *w, void *state)
 
 static const char *pending(struct world *w, void *state)
 {
-    const int32_t partition = bulk_reader_behind(((struct memory *)state)->healthy);
+    const struct memory *m = state;
+    int32_t partition = bulk_reader_behind(m->healthy);
 
+    for (int i = 0; partition < 0 && i < m->crowd_count; i++) {
+        partition = bulk_reader_behind(m->crowd[i]);
+    }
     return partition < 0 ? NULL
                          : world_text(w, "a reader lacks records of " BULK_TOPIC "[%d]", partition);
 }
@@ -240,6 +295,7 @@ static void verify(struct world *w, void *state)
         bulk_reader_leave(m->stallers[i]);
     }
     await_brokers(w, is_idle, "after the readers have left");
+    await_brokers(w, has_few_waiting, "while fetches still hold memory for waiting");
 }
 
 static void free_readers(struct world *w, void *state)
@@ -248,6 +304,9 @@ static void free_readers(struct world *w, void *state)
 
     (void)w;
     bulk_reader_free(m->healthy);
+    for (int i = 0; i < m->crowd_count; i++) {
+        bulk_reader_free(m->crowd[i]);
+    }
     for (int i = 0; i < STALLERS; i++) {
         bulk_reader_free(m->stallers[i]);
     }

@@ -32,8 +32,10 @@ static void draw(struct world *w, void *state)
     struct memory *m = state;
 
     m->floods = world_option(w, "offsets_flood", 10);
-    w->cluster.memory_bytes =
-        (uint64_t)(m->floods ? 48 : world_pick(w, "memory_mib", 48, 64, 64, 128)) * MIB;
+    w->cluster.memory_bytes = (uint64_t)(m->floods || world_has(w, "crowds")
+                                             ? 48
+                                             : world_pick(w, "memory_mib", 48, 64, 64, 128)) *
+                              MIB;
     if (m->floods) {
         world_setting(w, "offset.metadata.max.bytes", world_number(w, NOTE_BYTES));
     }

@@ -11,7 +11,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
     restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
     new_disks_part, histories_part, replicas_part, health_part, restore_part, redrive_part,
-    spills_part, memory_part, moves_part;
+    spills_part, memory_part, moves_partconnections_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -61,6 +61,7 @@ const struct part_row part_rows[] = {
     {.name = "reassignments",  .percent = 30,  .part = &reassignments_part},
     {.name = "tie_breaks",     .percent = 40,  .needs = "reassignments"},
     {.name = "fetch_memory",   .percent = 25,  .part = &fetch_memory_part},
+    {.name = "crowds",         .percent = 30,  .part = &connections_part, .needs = "fetch_memory"},
     {.name = "spills",         .percent = 25,  .part = &spills_part, .excludes = "clock_jumps"},
 
     /* Faults */
