@@ -51,9 +51,18 @@ static void restart_with_roles(struct site *t, const char *roles)
     (void)site_await_health(t, NULL);
 }
 
-static bool is_controller(const struct site *t, int node)
+/* Leaves the substitute with a voter whose log is shorter. */
+static void elect_substitute(struct copies_stage *s)
 {
-    return metadata_decides(node_core(t->at[node].node, 0));
+    site_crash(&s->home, 1);
+    expect(s, "config set log.retention.ms=9d", CLI_OK, "");
+    site_crash(&s->home, 0);
+    site_start(&s->home, 1);
+    expect(s, "config set log.retention.ms=8d", CLI_OK, "");
+    SCENARIO_CHECK(metadata_decides(node_core(s->home.at[SUBSTITUTE].node, 0)),
+                   "the substitute is not the controller");
+    site_start(&s->home, 0);
+    (void)site_await_health(&s->home, NULL);
 }
 
 SCENARIO(one_command_replaces_a_lost_voter, SIM_FEW_SEEDS)
@@ -70,14 +79,7 @@ SCENARIO(one_command_replaces_a_lost_voter, SIM_FEW_SEEDS)
     }
     expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
     (void)site_await_health(&s.home, NULL);
-    for (int i = 0; i < ATTEMPTS_MAX && !is_controller(&s.home, SUBSTITUTE); i++) {
-        const int controller = is_controller(&s.home, 0) ? 0 : 1;
-
-        site_crash(&s.home, controller);
-        expect(&s, "raft status", CLI_OK, "");
-        site_start(&s.home, controller);
-        (void)site_await_health(&s.home, NULL);
-    }
+    elect_substitute(&s);
     site_wipe(&s.home, 0);
     site_start(&s.home, 0);
     (void)site_await_health(&s.home, NULL);

@@ -5,6 +5,7 @@
 #include "tools/admin/health.h"
 
 #include "broker/placement/planner.h"
+#include "tools/admin/cluster_sizes.h"
 #include "tools/admin/cordon.h"
 #include "tools/admin/min_isr.h"
 
@@ -111,31 +112,37 @@ static bool can_drain(struct cli *c, const struct cluster_nodes *n)
     return can;
 }
 
-/* False if the replicas of the nodes that are down are known to exceed the room on the others. `d` may be NULL. */
-static bool may_fit(const struct describe_balancer_response *d)
+/* False if the replicas of the nodes that are down are known to exceed the room on the others. */
+static bool may_fit(struct cli *c, const struct cluster_nodes *n)
 {
     int64_t room = 0;
 
-    for (int32_t i = 0; d != NULL && i < d->nodes.len; i++) {
-        const struct describe_balancer_response_node *n = &d->nodes.at[i];
+    for (int32_t i = 0; i < n->count; i++) {
+        const struct cluster_node *node = &n->at[i];
 
-        if (n->is_down) {
-            room -= MAX(n->bytes, 0);
-        } else if (n->disk_bytes < 0) {
+        if (node->state != NODE_AWAY && node->disk < 0) {
             return true;
-        } else if (!n->is_cordoned) {
-            room += MAX(n->disk_free_bytes -
-                            n->disk_bytes / PERCENT * (PERCENT - PLANNER_REPAIR_LIMIT_PERCENT),
-                        0);
         }
+        room +=
+            MAX(node->disk_free - node->disk / PERCENT * (PERCENT - PLANNER_REPAIR_LIMIT_PERCENT),
+                node->disk_free / PERCENT);
+    }
+    const struct cluster_sizes sizes = cluster_sizes(c, &n->metadata);
+
+    /* A missing replica counts with the mean size of its partition's other replicas. */
+    for (int32_t i = 0; i < sizes.count; i++) {
+        const struct metadata_response_partition *p =
+            cluster_partition_find(n, sizes.at[i].topic, sizes.at[i].partition);
+        const int32_t up = p == NULL ? 0 : replicas_up(n, p);
+
+        room -= up == 0 ? 0 : sizes.at[i].bytes / up * (p->replica_nodes.len - up);
     }
     return room >= 0;
 }
 
-static struct bytes advice_for(struct cli *c, const struct cluster_nodes *n,
-                               const struct health_moves *moves, enum condition is)
+static struct bytes advice_for(struct cli *c, const struct cluster_nodes *n, enum condition is)
 {
-    return is == REPLICA_DOWN && may_fit(moves->balancer) && can_drain(c, n)
+    return is == REPLICA_DOWN && can_drain(c, n) && may_fit(c, n)
                ? BYTES(
                      "start the missing nodes, or move their "
                      "replicas with 'weir cluster drain NODE'")
@@ -204,10 +211,9 @@ void health_check_partitions(struct findings *f, const struct cluster_nodes *n,
         if (found[i].count == 0) {
             continue;
         }
-        health_problem_report(
-            f, &found[i],
-            (struct finding){.check = conditions[i].check,
-                             .what = bytes_of(conditions[i].what),
-                             .advice = advice_for(f->cli, n, moves, (enum condition)i)});
+        health_problem_report(f, &found[i],
+                              (struct finding){.check = conditions[i].check,
+                                               .what = bytes_of(conditions[i].what),
+                                               .advice = advice_for(f->cli, n, (enum condition)i)});
     }
 }
