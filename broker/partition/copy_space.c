@@ -6,12 +6,15 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/core/node.h"
 #include "broker/core/resources.h"
 #include "broker/image/config_view.h"
 #include "broker/placement/planner.h"
 
 enum {
-    /* Between two measurements, copies at 1 GB/s use a tenth of the free space. */
+    /* Copies may use this fraction of the free space between two measurements, however late the second is. */
+    ROOM_DIVISOR = 16,
+    /* The interval then allows about 600 MB/s. */
     FREE_BYTES_PER_US = 10 * 1000,
     INTERVAL_US_MIN = 10 * 1000,
     INTERVAL_US_MAX = 500 * 1000,
@@ -33,6 +36,12 @@ static bool lacks_space(const struct core *c, const struct resources *now)
                                 (int32_t)config_view_i64(&view, CONFIG_WEIR_BALANCER_DISK_PERCENT));
 }
 
+static int64_t room_of(const struct core *c, const struct resources *now)
+{
+    return now->has_disk ? (int64_t)(now->disk.free_bytes / ROOM_DIVISOR) / c->node->core_count + 1
+                         : INT64_MAX;
+}
+
 static void measured(struct resources_wait *w, const struct resources *now)
 {
     struct copy_space *s = CONTAINER_OF(w, struct copy_space, wait);
@@ -46,6 +55,7 @@ static void measured(struct resources_wait *w, const struct resources *now)
                  c->raft.copy_count, now->disk.free_bytes);
     }
     c->raft.pauses_copies = pauses;
+    c->raft.copy_room = pauses || c->raft.copy_count == 0 ? 0 : room_of(c, now);
     c->stats.replica_copies_paused = pauses ? c->raft.copy_count : 0;
     s->is_watching = c->raft.copy_count > 0;
     if (s->is_watching) {

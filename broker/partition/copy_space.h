@@ -1,7 +1,7 @@
 /* broker/partition/copy_space.h: pauses the copies that reassignments make to this node before they fill its disk.
  *
- * While a core has such replicas, it measures the disk. Above the level of planner_pauses_copies(), they ask their leaders to send
- * nothing more (broker/replica/raft_group_full_disk.c). They continue when there is space again. Voters, and replicas that replace those
+ * While a core has such replicas, it measures the disk. Above the level of planner_pauses_copies(), they refuse records and ask their leaders
+ * to wait (broker/replica/raft_group_full_disk.c). They continue when there is space again. Voters, and replicas that replace those
  * of a lost disk, never pause.
  */
 #pragma once

@@ -10,12 +10,12 @@
  *          for a moment, and the followers elect one of themselves. The uncommitted records are lost, as in any failover.
  * PAIRS    With two voters, a full follower is treated as absent, so the leader continues alone (replica_takeover.c). The follower
  *          becomes a voter again when it has space.
- * COPIES   A replica that a reassignment adds asks for a pause well before its disk is full. The leader decides, because only the
- *          leader knows whether the replica has become a voter, which producers may wait for. The pause ends when the replica has
- *          responded for a while without repeating its request.
+ * COPIES   Well before its disk is full, a replica that a reassignment adds refuses records and asks for a pause. The leader then sends
+ *          nothing until the replica has responded for a while without repeating that. The replica may have become a voter without
+ *          knowing, and producers may wait for it. In that case the leader advises it to continue.
  * LIMITS   A follower that lags by more than the freed reserve cannot catch up, and is part of no majority until space is freed.
  * FORMAT   u8 type. An advice continues with: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
- *          A request for a pause needs level 5. Nodes ignore types that they do not know.
+ *          A request for a pause needs level 6.
  */
 #include "broker/replica/raft_group_full_disk.h"
 
@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "broker/replica/raft_group_internal.h"
 #include "protocol/wire.h"
+#include "raft/configuration.h"
 #include "storage/reserve.h"
 
 enum { TYPE_REPORT = 1, TYPE_ADVICE = 2, TYPE_PAUSE = 3 };
@@ -86,7 +87,7 @@ void raft_group_report_full_disk(struct raft_group *g, int32_t node)
     static const uint8_t report[] = {TYPE_REPORT}, request[] = {TYPE_PAUSE};
     bool is_full = plog_state(g->log) == ERR_NOSPACE && g->core->feature_level >= FEATURE_LEVEL_1;
     bool pauses = g->assignment.is_copy && g->core->raft.pauses_copies &&
-                  g->core->feature_level >= FEATURE_LEVEL_5;
+                  g->core->feature_level >= FEATURE_LEVEL_6;
 
     if ((!is_full && !pauses) || g->leader == g->config.replica_id) {
         return;
@@ -136,8 +137,33 @@ static bool take_as_heartbeat(struct raft_group *g, struct raft_message *m, stru
     return true;
 }
 
+static bool is_voter(const struct raft_group *g)
+{
+    struct raft_configuration c;
+
+    raft_configuration_get(g->raft, &c);
+    int at = raft_configuration_find(&c, g->config.replica_id);
+
+    return at >= 0 && c.members[at].roles != RAFT_LEARNER;
+}
+
+/* Charges the append to the room that the core has for copies. Returns false if it must wait. */
+static bool copy_takes_append(struct raft_group *g)
+{
+    if (g->core->raft.copy_room > 0) {
+        g->core->raft.copy_room -= (int64_t)g->body.len;
+        return true;
+    }
+    return g->core->feature_level < FEATURE_LEVEL_6 || !has_records(g->body) || g->raft == NULL ||
+           is_voter(g) ||
+           (g->full_disks != NULL && g->core->now_us < g->full_disks->needed_until_us);
+}
+
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in)
 {
+    if (g->assignment.is_copy && plog_state(g->log) == OK && !copy_takes_append(g)) {
+        return true;
+    }
     if (!plog_takes_internal_entries(g->log) ||
         (g->body.len > 0 && !plog_has_room(g->log, g->body.len))) {
         return true;
@@ -284,19 +310,25 @@ static void note_full(struct full_peer *peers, int32_t node, uint64_t now_us)
     *slot = (struct full_peer){node, now_us + VALID_US};
 }
 
-/* Replies to a full follower's report, and tells it whether the leader needs it to copy records. If several followers are full, those
- * with the longest logs are chosen, because they have the least to copy. */
-static void advise(const struct raft_group *g, const struct raft_peer_view *p)
+/* True if the leader needs this full follower to copy records. If several followers are full, those with the longest logs are chosen,
+ * because they have the least to copy. */
+static bool is_needed(const struct raft_group *g, const struct raft_peer_view *p)
+{
+    struct census c = count_followers(g, p->match);
+
+    return (p->roles & RAFT_VOTER) != 0 && g->commit < plog_bound_last(g->log).index &&
+           1 + c.with_space + c.full_and_ahead < c.majority;
+}
+
+static void advise(const struct raft_group *g, const struct raft_peer_view *p, bool needed)
 {
     uint8_t head[ADVICE_BYTES];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
-    struct census c = count_followers(g, p->match);
 
     wire_put_u8(&w, TYPE_ADVICE);
     wire_put_u64(&w, p->replica_id);
     wire_put_u32(&w, g->term);
-    wire_put_u8(&w, (p->roles & RAFT_VOTER) != 0 && g->commit < plog_bound_last(g->log).index &&
-                        1 + c.with_space + c.full_and_ahead < c.majority);
+    wire_put_u8(&w, needed);
     wire_put_u64(&w, (uint64_t)plog_start(g->log));
     send_to(g, replica_node(p->replica_id), (struct bytes){head, sizeof(head)});
 }
@@ -347,13 +379,29 @@ static void take_report(struct raft_group *g, int32_t node)
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if (replica_node(p.replica_id) == node) {
-            advise(g, &p);
+            advise(g, &p, is_needed(g, &p));
         }
     }
     if (is_stuck(g)) {
         step_aside(g);
     }
     raft_group_stall_look(g);
+}
+
+static void take_pause(struct raft_group *g, int32_t node)
+{
+    struct raft_peer_view p;
+
+    if (g->leader != g->config.replica_id || state_of(g) == NULL) {
+        return;
+    }
+    note_full(g->full_disks->pauses, node, raft_group_now_ms(g) * US_PER_MS);
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if (replica_node(p.replica_id) == node && (p.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0 &&
+            !raft_group_peer_is_full(g, p.replica_id)) {
+            advise(g, &p, true);
+        }
+    }
 }
 
 void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)
@@ -369,7 +417,7 @@ void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)
         take_report(g, m->node);
     } else if (type == TYPE_ADVICE) {
         take_advice(g, m->node, &r);
-    } else if (type == TYPE_PAUSE && state_of(g) != NULL) {
-        note_full(g->full_disks->pauses, m->node, raft_group_now_ms(g) * US_PER_MS);
+    } else if (type == TYPE_PAUSE) {
+        take_pause(g, m->node);
     }
 }

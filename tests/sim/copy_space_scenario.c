@@ -77,8 +77,8 @@ static void limit_disk(struct cluster_stage *s, int broker)
 
 SCENARIO(a_copy_pauses_before_the_disk_of_its_target_is_full, SIM_FEW_SEEDS)
 {
-    static const char *const settings[] = {"weir.fill.rate", "4000000", "weir.balancer.enable",
-                                           "false", NULL};
+    static const char *const settings[] = {"weir.fill.rate", "0", "weir.balancer.enable", "false",
+                                           NULL};
     struct cluster_stage s = {
         .run = run, .count = BROKERS, .settings = settings, .starting = limit_disk};
     struct script_client *c = script_client_begin(&s);
@@ -103,5 +103,34 @@ SCENARIO(a_copy_pauses_before_the_disk_of_its_target_is_full, SIM_FEW_SEEDS)
     sim_run_for(run->sim, WAIT_US);
     SCENARIO_CHECK(script_replica(c, 2, "moved", 0) == NULL, "the move did not end");
     SCENARIO_CHECK(paused_copies(s.brokers[TARGET].node) == 0, "the metric still shows a pause");
+    script_client_end(c);
+}
+
+/* Broker 2 holds up the change, while the target catches up and then pauses. Both become voters when broker 2 is back. */
+SCENARIO(a_copy_that_has_become_a_voter_does_not_pause, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {"weir.fill.rate", "0", "weir.balancer.enable", "false",
+                                           NULL};
+    struct cluster_stage s = {
+        .run = run, .count = BROKERS, .settings = settings, .starting = limit_disk};
+    struct script_client *c = script_client_begin(&s);
+    struct sim_disk *disk = sim_node_disk(s.brokers[TARGET].machine);
+
+    script_create(c, &(struct script_topic){"moved", 1, {0, 1}, 2, {NULL}});
+    script_create(c, &(struct script_topic){"resident", 1, {TARGET}, 1, {NULL}});
+    sim_node_kill(s.brokers[2].machine);
+    cluster_stage_down(&s, 2);
+    sim_run_for(run->sim, WAIT_US);
+    script_reassign(c, &(struct script_topic){"moved", 1, {2, TARGET}, 2, {NULL}});
+    sim_run_for(run->sim, WAIT_US);
+    fill_with_other_file(s.brokers[TARGET].machine);
+    sim_disk_capacity_set(disk, sim_disk_used(disk) / 93 * 100);
+    check_paused(&s, c);
+
+    (void)sim_node_restart(s.brokers[2].machine);
+    SCENARIO_CHECK(cluster_stage_up(&s, 2), "no startup");
+    sim_run_for(run->sim, WAIT_US);
+    produce(c, "moved", 1);
+    SCENARIO_CHECK(script_replica(c, 0, "moved", 0) == NULL, "the move did not end");
     script_client_end(c);
 }

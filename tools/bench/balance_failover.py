@@ -4,8 +4,9 @@ import argparse
 import collections
 import os
 import signal
+import time
 
-from cores_peers import SizedCluster  # isort: skip (it extends the module path)
+from cores_peers import SETTLE_S, SizedCluster  # isort: skip (it extends the module path)
 from ask import Client
 from comparison.clusters import wait_until
 
@@ -26,6 +27,7 @@ class RackCluster(SizedCluster):
 def largest_gain(cluster: RackCluster, node: int, how: signal.Signals) -> str:
     wait_until(lambda: cluster.is_healthy() and all(leader == replicas[0] for leader, replicas in cluster.partitions()),
                "the preferred replicas lead")
+    time.sleep(SETTLE_S)
     before = collections.Counter(leader for leader, _ in cluster.partitions())
     os.kill(cluster.processes[node].pid, how)
     cluster.processes.pop(node).wait()
