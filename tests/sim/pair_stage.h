@@ -54,6 +54,19 @@ static inline void node_up(struct place *p, int id)
     CHECK_OK(node_start(n->node));
 }
 
+/* Lasts until the node's own metadata log publishes an image. The caller acts as the core. */
+static inline void name_controller(struct core *c)
+{
+    const struct image *old = c->image, *now = NULL;
+    struct image_edit *edit = NULL;
+
+    CHECK_OK(image_edit_new(old, &edit));
+    image_edit_cluster(edit, BYTES("c"), CONTROLLER);
+    CHECK_OK(image_edit_finish(edit, image_version(old), &now));
+    core_image_set(c, now);
+    image_unref(old);
+}
+
 /* Makes every core of this node treat the second node as the controller, and gives it the addresses. */
 static inline void meet(struct place *p, int id)
 {
@@ -64,8 +77,6 @@ static inline void meet(struct place *p, int id)
 
     for (int i = 0; i < CORES; i++) {
         struct core *c = node_core(p->at[id].node, i);
-        const struct image *old = c->image, *now = NULL;
-        struct image_edit *edit = NULL;
         (void)core_act_as(c);
         c->now_us = env_now_us(c->env);
         CHECK_OK(peers_join(c, &cluster));
@@ -74,11 +85,7 @@ static inline void meet(struct place *p, int id)
             (void)snprintf(at.host, sizeof(at.host), "%s", p->at[other].host);
             CHECK_OK(peers_know(c, other, &at));
         }
-        CHECK_OK(image_edit_new(old, &edit));
-        image_edit_cluster(edit, BYTES("c"), CONTROLLER);
-        CHECK_OK(image_edit_finish(edit, image_version(old), &now));
-        core_image_set(c, now);
-        image_unref(old);
+        name_controller(c);
         (void)core_act_as(NULL);
         env_wake(c->env, c->poller);
     }
