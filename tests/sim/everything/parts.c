@@ -11,7 +11,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
     restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
     new_disks_part, histories_part, replicas_part, health_part, restore_part, redrive_part,
-    spills_part, memory_part, moves_partconnections_part;
+    spills_part, memory_part, moves_part, connections_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
