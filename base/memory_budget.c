@@ -24,9 +24,7 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     /* Replicas, their segment lists and their index samples. */
     [MEMORY_PARTITIONS] = {"partitions", 20, "new partitions are refused"},
     /* The sequence numbers of idempotent producers, in each partition. */
-    [MEMORY_PRODUCERS] = {"producers", 15,
-                          "idle producers move to disk, and partitions with many aborted "
-                          "transactions refuse new ones"},
+    [MEMORY_PRODUCERS] = {"producers", 15, "idle producers and aborted transactions move to disk"},
     /* Transactional ids and the partitions of their open transactions. */
     [MEMORY_TRANSACTIONS] = {"transactions", 10, "new transactional ids are refused"},
     /* Groups of all types, with their members, subscriptions and assignments. */

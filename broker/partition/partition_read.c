@@ -65,7 +65,7 @@ static enum err copy_out(struct partition_read *r, const struct remote_index *in
 {
     struct plog_read *read = &r->read;
 
-    if (r->committed || r->lists_remote_aborted) {
+    if (r->committed) {
         TRY(remote_index_aborted(index, r->offset, read->next_offset, &r->aborted));
     }
     r->copy = mem_alloc(taken.len);

@@ -14,8 +14,7 @@ struct partition_read {
     struct plog_read read;
     bool
         committed; /* list the aborted transactions, and lower offset_end so that the list stays short */
-    bool lists_remote_aborted; /* list remote aborted transactions even without `committed` */
-    bool waits;                /* wait for the object store, without a time limit */
+    bool waits; /* wait for the object store, without a time limit */
     void (*done)(struct partition_read *r);
 
     /* The aborted transactions that overlap the batches, as an array of struct aborted_transaction. */

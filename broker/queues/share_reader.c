@@ -14,7 +14,6 @@ enum {
     READ_BYTES_FIRST = 4 << 10,
     READ_BYTES_MAX = 256 << 10,
     UNPACKED_BYTES_MAX = 1 << 30,
-    ABORTED_BYTES_MAX = 64 << 20,
     BATCH_WORK = 4,
     WORK_BYTES = 1 << 10,
 };
@@ -43,11 +42,6 @@ static void read_done(struct partition_read *source)
     struct share_reader *r = CONTAINER_OF(source, struct share_reader, source);
 
     hold(r);
-    /* In a compacted topic, the result of the read is dropped, and the records are read again from the log's cache. If they were held
-     * here, compaction could meanwhile forget that their transaction was aborted. */
-    if (source->read.err == OK && (r->partition->settings.cleanup & CLEANUP_COMPACT) != 0) {
-        forget(r);
-    }
     r->wake(r);
 }
 
@@ -79,14 +73,14 @@ static enum err read_from(struct share_reader *r, int64_t offset)
 
     forget(r);
     r->bytes_max = continues ? MIN(2 * r->bytes_max, (size_t)READ_BYTES_MAX) : READ_BYTES_FIRST;
-    r->local_start = plog_start(r->partition->log);
+    r->stable_end = partition_last_stable(r->partition);
     r->source =
         (struct partition_read){.read = {.offset = offset,
                                          .offset_end = partition_high_watermark(r->partition),
                                          .bytes_max = r->bytes_max,
                                          .first_whole = true,
                                          .may_jump = !continues},
-                                .lists_remote_aborted = true,
+                                .committed = true,
                                 .waits = true,
                                 .done = read_done};
     r->work += BATCH_WORK;
@@ -126,9 +120,8 @@ enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *nex
     if (r->read_state == SHARE_READ_PENDING) {
         return ERR_AGAIN;
     }
-    /* The local log forgets which transactions were aborted when it deletes their records. */
-    int64_t local_start = plog_start(r->partition->log);
-    bool is_stale = !r->source.is_remote && offset < local_start && local_start != r->local_start;
+    /* The read lists only the transactions that were aborted when it began. */
+    bool is_stale = offset >= r->stable_end && offset < partition_last_stable(r->partition);
     bool is_held =
         r->read_state == SHARE_READ_HELD && !is_stale &&
         (r->source.read.err != OK ? offset == r->source.read.offset
@@ -163,23 +156,13 @@ static bool is_among(const struct buf *aborted, const struct batch_header *h)
 enum err share_reader_is_deliverable(const struct share_reader *r, bool read_committed, bool *out)
 {
     const struct batch_header *h = &r->batch.header;
-    struct buf aborted;
 
     *out = !batch_is_control(h) && h->record_count > 0;
     if (!*out || !read_committed || !batch_is_transactional(h)) {
         return OK;
     }
-    if (r->source.is_remote) {
-        *out = !is_among(&r->source.aborted, h);
-        return OK;
-    }
-    buf_init(&aborted, ABORTED_BYTES_MAX);
-    enum err e = transactions_aborted(partition_transactions(r->partition), h->base_offset,
-                                      batch_next_offset(h), &aborted);
-
-    *out = !is_among(&aborted, h);
-    buf_deinit(&aborted);
-    return e;
+    *out = !is_among(&r->source.aborted, h);
+    return OK;
 }
 
 /* ---- records ---- */

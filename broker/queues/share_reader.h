@@ -23,7 +23,7 @@ struct share_reader {
 
     /* Private. */
     struct partition_read source;
-    int64_t local_start; /* the local log start offset when the read began */
+    int64_t stable_end; /* the last stable offset when the read began */
     enum { SHARE_READ_NONE, SHARE_READ_PENDING, SHARE_READ_HELD } read_state;
     int range;
     struct bytes rest; /* the bytes that follow the current batch in read range number `range` */
