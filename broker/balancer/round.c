@@ -64,12 +64,25 @@ static void keep_move(struct schedule *s, const struct image *image, const struc
         .copies = m->copies};
 }
 
+/* A new leader has measured no traffic yet, so the moves of one plan would look like skew to the next. */
+static void forget_traffic(const struct snapshot *s)
+{
+    for (int32_t at = 0; at < s->input.topic_count; at++) {
+        for (int32_t i = 0; i < s->input.topics[at].partition_count; i++) {
+            s->partitions[at][i].traffic = 0;
+        }
+    }
+}
+
 /* Returns false if out of memory. */
 static bool make_plan(struct round *r)
 {
     struct schedule *s = r->schedule;
     struct planner_plan plan = {0};
 
+    if (s->plan_count > 0) {
+        forget_traffic(r->snapshot);
+    }
     if (r->snapshot->has_goal && !planner_plan(&r->snapshot->input, r->arena, &plan)) {
         return false;
     }
@@ -91,7 +104,7 @@ static bool make_plan(struct round *r)
         s->refusal = planner_refusal_text(&plan.refusals[i], &s->arena);
         s->is_refusal_grave = plan.refusals[i].reason != PLANNER_REASON_DISK_FULL;
     }
-    s->plan_count += s->waiting_count > 0;
+    s->plan_count += s->waiting_count > 0 && !image_balancer(r->snapshot->seen->image).is_paused;
     s->planned_us = r->snapshot->seen->now_us;
     r->has_planned = true;
     return !s->arena.exhausted;
