@@ -67,6 +67,18 @@ static inline void name_controller(struct core *c)
     image_unref(old);
 }
 
+/* Call after the node's own metadata log may have held an election. */
+static inline void name_controller_again(struct place *p, int id)
+{
+    for (int i = 0; i < CORES; i++) {
+        struct core *c = node_core(p->at[id].node, i);
+
+        (void)core_act_as(c);
+        name_controller(c);
+        (void)core_act_as(NULL);
+    }
+}
+
 /* Makes every core of this node treat the second node as the controller, and gives it the addresses. */
 static inline void meet(struct place *p, int id)
 {

@@ -263,13 +263,7 @@ static bool is_being_served(void *place)
 static void run_with_same_controller(struct place *p, int seconds)
 {
     for (; seconds > 0 && p->answers == 0; seconds--) {
-        for (int i = 0; i < CORES; i++) {
-            struct core *c = node_core(p->at[FIRST].node, i);
-
-            (void)core_act_as(c);
-            name_controller(c);
-            (void)core_act_as(NULL);
-        }
+        name_controller_again(p, FIRST);
         run(p, SECOND_US);
     }
 }

@@ -33,7 +33,9 @@ TEST(brokers_register_once_for_each_process)
     (void)sim_node_restart(p->at[FIRST].machine);
     node_up(p, FIRST);
     meet(p, FIRST);
-    sim_run_for(p->sim, 5 * SECOND_US);
+    sim_run_for(p->sim, SECOND_US);
+    name_controller_again(p, FIRST);
+    sim_run_for(p->sim, 4 * SECOND_US);
     CHECK(broker_at(p, FIRST)->epoch > epoch);
     CHECK(!broker_at(p, FIRST)->fenced);
     place_free(p);
