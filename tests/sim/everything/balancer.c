@@ -27,8 +27,9 @@ struct balancing {
 static void draw(struct world *w, void *state)
 {
     struct balancing *b = state;
+    const int nodes = (int)world_pick(w, "balanced_nodes", 4, 5, 5);
 
-    w->cluster.count = MAX(w->cluster.count, (int)world_pick(w, "balanced_nodes", 4, 5, 5));
+    w->cluster.count = MAX(w->cluster.count, nodes);
     b->leaver = world_any_broker(w);
     b->full = (b->leaver + 1) % w->cluster.count;
     b->is_tight = world_option(w, "tight_disk", 30);
@@ -41,7 +42,6 @@ static void draw(struct world *w, void *state)
     world_pick_setting(w, "weir.balancer.node.down.ms", 0, 2000);
     world_pick_setting(w, "weir.balancer.skew.ms", -1, 8000);
     world_pick_setting(w, "weir.balancer.moves.per.node", 1, 4);
-    world_pick_setting(w, "broker.session.timeout.ms", 1500, 9000);
 }
 
 static void starting(struct world *w, void *state, int broker)
