@@ -321,7 +321,7 @@ static void fill_lists(struct stage *s, struct memory_account *others)
     struct memory_budget *b = &s->cluster.brokers[0].node->memory;
 
     memory_account_open(others, b, MEMORY_OBJECT_LISTS);
-    memory_charge(others, b->total_bytes);
+    memory_charge(others, b->ceiling_bytes);
 }
 
 SCENARIO(tiering_waits_for_memory_for_its_lists, SIM_FEW_SEEDS)
