@@ -26,6 +26,7 @@ import format_6
 import format_7
 import format_8
 import format_8_spills
+import format_9
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -301,6 +302,7 @@ def main():
     for archive in format_6.ARCHIVE, format_8.ARCHIVE:
         tests.test(format_6.restore_from_the_store, archive)
     tests.test(format_8_spills.spill_files_are_read)
+    tests.test(format_9.the_balancer_continues)
     tests.test(a_cluster_with_sqs_queues_and_a_streams_group_opens_whole)
     tests.end()
 
