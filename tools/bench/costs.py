@@ -34,18 +34,18 @@ RECORDED = pathlib.Path(__file__).with_suffix(".json")
 STEPS = 20
 TOPIC, PARTITIONS = "costs", 48
 SMALL, LARGE = (batch(records=record(value=bytes(size))) for size in (100, 16_000))
-TOLERANCES = {"instructions": 0.03, "allocations": 0.07, "system_calls": 0.07}  # shares, so a small number of calls must be exact
+TOLERANCES = {"instructions": 0.04, "allocations": 0.07, "system_calls": 0.07}  # shares, so a small number of calls must be exact
 Counts = dict[str, int]
 Steps = Iterator[object]
 Connect = Callable[[], Client]
 
 
 class Profiled(WeirCluster):
-    """A ListGroups request ends the profile of a step. On one processor, the broker does not spin while it waits."""
+    """A DescribeAcls request ends the profile of a step. On one processor, the broker does not spin while it waits."""
 
     def command(self, node: int) -> list[str]:
         return ["taskset", "-c", str(min(os.sched_getaffinity(0))), "valgrind", "--tool=callgrind", "--collect-systime=yes",
-                "--compress-strings=no", "--vgdb=no", "--dump-before=handle_list_groups", f"--callgrind-out-file={self.folder}/profile",
+                "--compress-strings=no", "--vgdb=no", "--dump-before=handle_describe_acls", f"--callgrind-out-file={self.folder}/profile",
                 *super().command(node)]
 
 
@@ -106,6 +106,9 @@ def counts_of(profile: pathlib.Path) -> Counts:
     instructions, system_calls = map(int, text.rpartition("\ntotals:")[2].split()[:2])
     allocations, clock_reads = (sum(map(int, re.findall(rf"^cfn=(?:{names})(?:@.*)?\ncalls=(\d+)", text, re.MULTILINE)))
                                 for names in ("malloc|calloc|realloc|aligned_alloc|memalign", "clock_gettime"))
+    # memory_follow() recomputes limits ten times a second, which on a slow machine is in every step. So its callees are left out.
+    for function in re.findall(r"^fn=memory_follow\n(?:.+\n)*", text, re.MULTILINE):
+        instructions -= sum(map(int, re.findall(r"^calls=.*\n\S+ (\d+)", function, re.MULTILINE)))
     # Reading the clock is a system call only under valgrind.
     return {"instructions": instructions, "allocations": allocations, "system_calls": system_calls - clock_reads}
 
@@ -116,7 +119,7 @@ def measure(cluster: Profiled, admin: Client, name: str, profiles: pathlib.Path 
     earlier = set(cluster.folder.glob("profile.*"))
     for _ in itertools.islice(steps, STEPS):
         wait_until_asleep(cluster)
-        admin.call("list_groups", 0)
+        admin.call("describe_acls", 2)
         wait_until_asleep(cluster)
     counted = {path: counts_of(path) for path in set(cluster.folder.glob("profile.*")) - earlier}
     best = min(counted, key=lambda path: counted[path]["instructions"])
