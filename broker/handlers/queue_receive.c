@@ -6,6 +6,7 @@
 
 #include "broker/queues/share_call.h"
 #include "broker/sqs/forward/move_change.h"
+#include "broker/sqs/forward/move_history.h"
 #include "broker/sqs/route/queue_access.h"
 #include "broker/sqs/route/queue_ops.h"
 
@@ -16,6 +17,17 @@ struct receiving {
     struct share_call call;
     struct share_part part;
 };
+
+static bool may_have_old_copy(const struct receiving *r, const struct share_acquired *range)
+{
+    const struct move_message first = {.topic_id = r->part.request.topic_id,
+                                       .partition = r->part.request.partition,
+                                       .offset = range->first_offset,
+                                       .was_received = range->delivery_count > 1,
+                                       .was_reset = r->part.result.state_epoch != 0};
+
+    return move_history_of(r->rq->image, first, NULL).old_task_ms != MOVE_NEVER;
+}
 
 static void received(struct share_call *call)
 {
@@ -31,6 +43,7 @@ static void received(struct share_call *call)
     for (int32_t i = 0; i < out->ranges.len; i++) {
         const struct share_acquired *range = &part->result.acquired[i];
 
+        out->has_unsettled_move = out->has_unsettled_move || may_have_old_copy(r, range);
         out->ranges.at[i] =
             (struct queue_receive_response_range){.first_offset = range->first_offset,
                                                   .last_offset = range->last_offset,

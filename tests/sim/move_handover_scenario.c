@@ -2,6 +2,7 @@
  *
  * Odd seeds use FIFO queues, and every other pair of seeds runs at feature level 4.
  */
+#include "broker/sqs/forward/move_change.h"
 #include "tests/sim/operator/shell.h"
 #include "tests/sim/sqs_caller.h"
 #include "tests/sim/sqs_clients.h"
@@ -50,7 +51,7 @@ static void make_dead_letters(struct handover *h)
     estate_sleep(&h->e, SETTLE_MS);
 }
 
-static void begin(struct handover *h, struct scenario_run *run)
+static void begin_with(struct handover *h, struct scenario_run *run, int nodes, bool is_level_4)
 {
     const struct sim_profile calm = sim_profile_calm();
     static const char *const settings[] = {"offsets.topic.num.partitions", "1",
@@ -64,9 +65,9 @@ static void begin(struct handover *h, struct scenario_run *run)
                                  .bucket = bucket_new(run->sim)},
                            .sqs = sqs_caller_new(run->sim, "10.0.9.26", run->arena),
                            .is_fifo = run->seed % 2,
-                           .is_level_4 = run->seed / 2 % 2};
+                           .is_level_4 = is_level_4};
     arena_init(&h->e.scratch, SCRATCH_BYTES);
-    struct site *s = site_new(run, &(struct site_options){.count = 1,
+    struct site *s = site_new(run, &(struct site_options){.count = nodes,
                                                           .settings = settings,
                                                           .bucket = h->e.bucket,
                                                           .scratch = &h->e.scratch});
@@ -75,11 +76,18 @@ static void begin(struct handover *h, struct scenario_run *run)
     h->host = s->stage.voters[0].at.host;
     h->queue = h->is_fifo ? "q.fifo" : "q";
     h->dead = h->is_fifo ? "dead.fifo" : "dead";
-    sqs_clients_configure(&s->stage, 0);
-    cluster_stage_configure(&s->stage, 0, "weir.feature.level.max", h->is_level_4 ? "4" : "-1");
+    for (int i = 0; i < nodes; i++) {
+        sqs_clients_configure(&s->stage, i);
+        cluster_stage_configure(&s->stage, i, "weir.feature.level.max", is_level_4 ? "4" : "-1");
+    }
     site_power_on(s, SITE_ALL);
     shell_await_health(&h->e, s);
     make_dead_letters(h);
+}
+
+static void begin(struct handover *h, struct scenario_run *run)
+{
+    begin_with(h, run, 1, run->seed / 2 % 2);
 }
 
 static int64_t copy_count(const struct handover *h)
@@ -173,26 +181,36 @@ static bool has_two_copies(void *handover)
     return copy_count(handover) == 2;
 }
 
-/* The task resumes while a consumer hides its remaining messages. */
+static bool hide_all(struct handover *h)
+{
+    return sqs_caller_try(
+               h->sqs, h->host, "ReceiveMessage",
+               estate_text(&h->e,
+                           "{'QueueUrl':'%s','VisibilityTimeout':300,'MaxNumberOfMessages':10}",
+                           h->dead)) != NULL;
+}
+
+/* Leaves the second message in both queues. The task resumes while a consumer hides its remaining messages. */
+static void interrupt_task(struct handover *h)
+{
+    (void)start_task(h);
+    SCENARIO_CHECK(sim_run_until(h->e.sim, has_two_copies, h, PATIENCE_US), "nothing is moved");
+    site_power_off(h->e.primary, 0);
+    estate_sleep(&h->e, HIDDEN_MS);
+    site_power_on(h->e.primary, 0);
+    for (int i = 0; !hide_all(h); i++) {
+        SCENARIO_CHECK(i < SETTLE_MS, "the node does not start");
+        estate_sleep(&h->e, 1);
+    }
+    estate_sleep(&h->e, SETTLE_MS);
+}
+
 SCENARIO(move_handover_from_an_interrupted_task_to_a_redrive, SIM_FEW_SEEDS)
 {
     struct handover h;
 
     begin(&h, run);
-    (void)start_task(&h);
-    SCENARIO_CHECK(sim_run_until(run->sim, has_two_copies, &h, PATIENCE_US), "nothing is moved");
-    site_power_off(h.e.primary, 0);
-    estate_sleep(&h.e, HIDDEN_MS);
-    site_power_on(h.e.primary, 0);
-    for (int i = 0;
-         sqs_caller_try(
-             h.sqs, h.host, "ReceiveMessage",
-             estate_text(&h.e, "{'QueueUrl':'%s','VisibilityTimeout':300,'MaxNumberOfMessages':10}",
-                         h.dead)) == NULL;
-         i++) {
-        SCENARIO_CHECK(i < SETTLE_MS, "the node does not start");
-        estate_sleep(&h.e, 1);
-    }
+    interrupt_task(&h);
     estate_sleep(&h.e, HIDDEN_MS);
     SCENARIO_CHECK(redrive(&h) == 1, "the redrive is not refused");
     (void)start_task(&h);
@@ -211,5 +229,154 @@ SCENARIO(move_handover_from_a_cancelled_task_to_a_redrive, SIM_FEW_SEEDS)
     estate_sleep(&h.e, SETTLE_MS);
     SCENARIO_CHECK(redrive(&h) == (h.is_fifo || h.is_level_4), "the redrive has the wrong status");
     (void)start_task(&h);
+    end(&h, LETTERS);
+}
+
+/* ---- copies that are hard to find ---- */
+
+static void run_task(struct handover *h, const char *status)
+{
+    (void)start_task(h);
+    estate_sleep(&h->e, SETTLE_MS);
+    const struct json_node *tasks = json_tree_get(
+        CALL(h, "ListMessageMoveTasks", "{'SourceArn':'" ARN "%s'}", h->dead), "Results");
+    const struct bytes found = json_tree_string(json_tree_get(tasks->items, "Status"));
+
+    SCENARIO_CHECK(bytes_equal(found, bytes_of(status)), "the task is %.*s", BYTES_ARG(found));
+}
+
+static void upgrade(struct handover *h)
+{
+    site_shut_down(h->e.primary, 0);
+    cluster_stage_configure(&h->e.primary->stage, 0, "weir.feature.level.max", "-1");
+    site_power_on(h->e.primary, 0);
+    estate_sleep(&h->e, SETTLE_MS);
+}
+
+static void trim(struct handover *h)
+{
+    (void)shell_until(&h->e, h->e.primary,
+                      estate_text(&h->e, "topic trim %s --to end --yes", h->queue));
+}
+
+static void force_redrive(struct handover *h)
+{
+    (void)shell_until(&h->e, h->e.primary,
+                      estate_text(&h->e, "dlq redrive sqs.%s --force", h->queue));
+}
+
+SCENARIO(move_handover_outlasts_the_list_of_tasks, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin_with(&h, run, 1, true);
+    interrupt_task(&h);
+    if (run->seed / 2 % 2) {
+        upgrade(&h);
+    }
+    for (int i = 0; i <= MOVE_TASKS_KEPT; i++) {
+        run_task(&h, "COMPLETED");
+    }
+    estate_sleep(&h.e, HIDDEN_MS);
+    SCENARIO_CHECK(redrive(&h) == 1, "the redrive is not refused");
+    for (int i = 0; i <= MOVE_TASKS_KEPT; i++) {
+        run_task(&h, h.is_fifo ? "FAILED" : "COMPLETED");
+    }
+    end(&h, h.is_fifo ? 2 : LETTERS);
+}
+
+/* 0.2.0 completes a task although a copied message is hidden. Its copy in a standard queue has no id. */
+SCENARIO(move_handover_distrusts_the_leftovers_of_an_old_task, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin_with(&h, run, 1, true);
+    SCENARIO_CHECK(hide_all(&h), "nothing is hidden");
+    run_task(&h, "COMPLETED");
+    if (!h.is_fifo) {
+        (void)shell_until(&h.e, h.e.primary, "produce q 0 1 2 -p 1");
+    }
+    if (run->seed / 2 % 2) {
+        upgrade(&h);
+    }
+    estate_sleep(&h.e, HIDDEN_MS);
+    SCENARIO_CHECK(redrive(&h) == 1, "the redrive is not refused");
+    run_task(&h, h.is_fifo ? "COMPLETED" : "FAILED");
+    end(&h, LETTERS);
+}
+
+SCENARIO(move_handover_is_refused_after_the_copy_of_a_task_is_deleted, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    interrupt_task(&h);
+    if (run->seed / 4 % 2) {
+        CALL(&h, "SetQueueAttributes",
+             "{'QueueUrl':'%s','Attributes':{'MessageRetentionPeriod':'60'}}", h.queue);
+        estate_sleep(&h.e, 2 * HIDDEN_MS);
+        CALL(&h, "SetQueueAttributes",
+             "{'QueueUrl':'%s','Attributes':{'MessageRetentionPeriod':'86400'}}", h.queue);
+    } else {
+        trim(&h);
+        estate_sleep(&h.e, HIDDEN_MS);
+    }
+    run_task(&h, "FAILED");
+    SCENARIO_CHECK(copy_count(&h) == 2, "the task has repeated a message");
+    force_redrive(&h);
+
+    /* The doubt does not extend to later dead letters. */
+    const int64_t copies = copy_count(&h);
+
+    for (int i = 0; i < 2 * LETTERS; i++) {
+        CALL(&h, "ReceiveMessage", "{'QueueUrl':'%s','VisibilityTimeout':0,'WaitTimeSeconds':1}",
+             h.queue);
+    }
+    estate_sleep(&h.e, HIDDEN_MS);
+    trim(&h);
+    run_task(&h, "COMPLETED");
+    SCENARIO_CHECK(copy_count(&h) > copies, "no later dead letter has returned");
+    end(&h, copy_count(&h));
+}
+
+SCENARIO(move_handover_is_refused_after_the_copy_of_a_redrive_is_trimmed, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    interrupt_redrive(&h);
+    trim(&h);
+    run_task(&h, "FAILED");
+    force_redrive(&h);
+    end(&h, LETTERS);
+}
+
+/* The old leader learns of the cancellation, but is cut off from the other replica, which may have taken over. */
+SCENARIO(move_handover_ignores_a_deposed_mover, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin_with(&h, run, 3, false);
+    struct site *s = h.e.primary;
+    const int controller = script_controller(s->client);
+
+    (void)shell_until(&h.e, s,
+                      estate_text(&h.e, "partition move %s --onto %d,%d", h.dead,
+                                  (controller + 1) % 3, (controller + 2) % 3));
+    estate_sleep(&h.e, SETTLE_MS);
+    h.host = s->stage.voters[controller].at.host;
+    const int old = script_leader(s->client, h.dead, 0);
+    const struct bytes handle = start_task(&h);
+
+    estate_sleep(&h.e, 300);
+    sim_net_cut_both(s->stage.brokers[old].machine, s->stage.brokers[3 - old - controller].machine);
+    CALL(&h, "CancelMessageMoveTask", "{'TaskHandle':'%.*s'}", BYTES_ARG(handle));
+    estate_sleep(&h.e, 100);
+    site_power_off(s, old);
+    sim_net_heal_all(run->sim);
+    site_power_on(s, old);
+    estate_sleep(&h.e, SETTLE_MS);
+    SCENARIO_CHECK(redrive(&h) == 1, "a mover without a majority has settled its task");
+    run_task(&h, "COMPLETED");
     end(&h, LETTERS);
 }

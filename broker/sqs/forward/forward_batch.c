@@ -222,6 +222,37 @@ static enum err plan_letter(struct plan *p, const struct forward_source *source,
     return forward_letter_record(&p->arena, source, queue, &out->record);
 }
 
+static struct move_history history_of(const struct plan *p, const struct forward_source *source)
+{
+    const struct move_message message = {.topic_id = source->place.topic_id,
+                                         .partition = source->place.partition,
+                                         .offset = source->place.offset,
+                                         .was_received = source->first_received_ms > 0,
+                                         .was_reset = source->state_epoch != 0};
+
+    return p->batch->is_move ? move_history_of(p->image, message, p->forwarding)
+                             : (struct move_history){MOVE_NEVER, MOVE_NEVER, false};
+}
+
+static struct bytes refusal_text(struct arena *arena, enum repeat_result result, int64_t offset)
+{
+    if (result == REPEAT_SAME_OFFSET) {
+        return arena_format(arena,
+                            "an interrupted task has already copied the message at offset %" PRId64
+                            "; delete it, or send it again with 'weir dlq redrive --force'",
+                            offset);
+    }
+    return arena_format(arena,
+                        "%s, so the message at offset %" PRId64
+                        " could arrive twice; 'weir dlq redrive --force' sends the rest back",
+                        result == REPEAT_SAME_BODY
+                            ? "an interrupted task may have written the same body"
+                        : result == REPEAT_MAY_BE_DELETED
+                            ? "the destination may have deleted the copies of an unfinished move"
+                            : "too many messages were moved to check them all",
+                        offset);
+}
+
 /* Clears next->queue if that queue has the record already. A move task does not take its records in the order of their times. */
 static enum err skip_repeat(struct plan *p, const struct forward_source *source,
                             struct planned_record *next)
@@ -235,7 +266,8 @@ static enum err skip_repeat(struct plan *p, const struct forward_source *source,
     const struct repeat_query query = {
         .queue = next->queue->topic_id,
         .is_fifo = next->queue->fifo,
-        .was_reset = source->state_epoch != 0,
+        .record = &source->record,
+        .history = history_of(p, source),
         .number = forward_id_number(source),
         .offset = source->place.offset,
         .timestamp_ms = source->place.timestamp_ms,
@@ -245,31 +277,17 @@ static enum err skip_repeat(struct plan *p, const struct forward_source *source,
             MAX(forwarding_since_ms(p->forwarding), has_time ? source->place.timestamp_ms : 0),
         .received_ms = source->first_received_ms};
     const bool may_have_old_copy =
-        p->batch->is_move && (query.received_ms > 0 || query.since_ms < p->forwarding->created_ms);
+        p->batch->is_move && (query.received_ms > 0 || query.history.old_task_ms != MOVE_NEVER ||
+                              query.since_ms < p->forwarding->created_ms);
 
     TRY(forward_repeats_check(p->batch->repeats, query, &result));
     if (result == REPEAT_FOUND) {
         p->batch->written++;
         next->queue = NULL;
-    } else if (result == REPEAT_SAME_OFFSET) {
+    } else if (result != REPEAT_ABSENT &&
+               (result != REPEAT_NOT_AMONG_NEWEST || may_have_old_copy)) {
         p->is_full = true;
-        p->batch->failure =
-            arena_format(&p->batch->arena,
-                         MOVE_ALREADY_COPIED
-                         "%" PRId64 "; delete it, or send it again with 'weir dlq redrive --force'",
-                         query.offset);
-        next->queue = NULL;
-    } else if (result == REPEAT_MAY_HAVE_EXPIRED) {
-        p->is_full = true;
-        p->batch->failure = BYTES(
-            "an unfinished move is older than the destination's retention, so a repeat cannot be "
-            "ruled out; 'weir dlq redrive --force' sends the rest back");
-        next->queue = NULL;
-    } else if (result == REPEAT_NOT_AMONG_NEWEST && may_have_old_copy) {
-        p->is_full = true;
-        p->batch->failure = BYTES(
-            "too many messages were moved to rule out a repeat; 'weir dlq redrive --force' sends "
-            "the rest back");
+        p->batch->failure = refusal_text(&p->batch->arena, result, query.offset);
         next->queue = NULL;
     }
     return OK;

@@ -22,7 +22,7 @@ static enum err checked(const struct arena *arena)
     return arena->exhausted ? fail(ERR_NOMEM, "out of memory for a forwarded message") : OK;
 }
 
-static struct bytes last_header(const struct record *r, struct bytes key)
+struct bytes forward_header(const struct record *r, struct bytes key)
 {
     struct bytes rest = r->headers, value = BYTES_NULL;
 
@@ -135,7 +135,7 @@ static void add_notification(struct arena *arena, struct json_out *o,
     add_member(o, "SequenceNumber",
                is_fifo ? sqs_sequence_number(arena, source->place.offset) : BYTES_NULL);
     add_member(o, "TopicArn", topic_arn);
-    add_member(o, "Subject", last_header(&source->record, BYTES(SNS_HEADER_SUBJECT)));
+    add_member(o, "Subject", forward_header(&source->record, BYTES(SNS_HEADER_SUBJECT)));
     add_member(o, "Message", m->body);
     add_member(o, "Timestamp", rfc3339_format_ms(sent_ms, sent));
     if (!is_fifo) {
@@ -201,7 +201,7 @@ enum err forward_message_record(struct arena *arena, const struct forward_source
 
 struct bytes forward_letter_origin(const struct record *letter)
 {
-    return last_header(letter, LETTER_ORIGIN);
+    return forward_header(letter, LETTER_ORIGIN);
 }
 
 /* As at Amazon, a moved message has a new id and time. */

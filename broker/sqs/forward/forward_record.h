@@ -42,3 +42,6 @@ struct bytes forward_letter_origin(const struct record *letter);
 enum err forward_letter_record(struct arena *arena, const struct forward_source *source,
                                const struct sqs_queue_record *queue,
                                struct batch_builder_record *out);
+
+/* Returns the value of the record's last header with this key. It is empty if there is none. */
+struct bytes forward_header(const struct record *r, struct bytes key);

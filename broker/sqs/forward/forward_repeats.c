@@ -5,6 +5,9 @@
  *
  * The ids are kept in blocks, oldest first. Each block is sorted separately, so that no sort stalls the core. When the list is full,
  * its older half is dropped.
+ *
+ * Some copies have no known id: those of 0.2.0 in a standard queue, and those of a forgotten task. While such a copy is possible, the list
+ * also gets hashes of the bodies of all records that could be one.
  */
 #include "broker/sqs/forward/forward_repeats.h"
 
@@ -16,6 +19,7 @@
 #include "broker/sqs/forward/move_change.h"
 #include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
+#include "protocol/sqs_record.h"
 #include "schema/apis.h"
 
 #include <stdlib.h>
@@ -28,6 +32,8 @@ enum {
     SUBSCRIPTION_IDS_MAX = 2 * SUBSCRIPTION_BLOCK_IDS,
     MOVE_BLOCK_IDS = 16 << 10,
     MOVE_IDS_MAX = 128 * MOVE_BLOCK_IDS,
+    ANY_OFFSET = -1,
+    LOOKUP_LOG_START = -2, /* in place of a timestamp */
     QUEUES_MAX = 1 << 18,
     FETCH_BYTES = 256 << 10,
     RECORDS_BYTES_MAX = 128 << 20,
@@ -40,10 +46,11 @@ struct searched_queue {
     int64_t next_offset;
     int64_t since_ms;      /* for a move task: the time from which the log was read */
     int64_t searched_ms;   /* when the last search began */
-    ARRAY_OF(int64_t) ids; /* the numbers of the ids that were found; inverted for old_tasks() */
-    int64_t expired_ms;    /* retention may have deleted older records before the first search */
-    int64_t
-        redriven_ms; /* the time of the newest last batch of a redrive before expired_ms, or 0 */
+    ARRAY_OF(int64_t) ids; /* the numbers of the ids that were found; inverted for old tasks */
+    int64_t log_start;     /* as of the last search */
+    int64_t deleted_ms;    /* records up to this time may have been deleted unread; 0: none */
+    int64_t redriven_ms;   /* the newest last batch of a redrive up to deleted_ms, or 0 */
+    bool may_lack_own;     /* the deleted records may include a copy that this task must find */
     int32_t block_ids;
     bool has_dropped_ids;
     bool is_current; /* the search has reached the end, and nothing has failed since */
@@ -66,7 +73,7 @@ static void forget_ids(const struct forward_repeats *r, struct searched_queue *q
     mem_free(q->ids.at);
     q->ids.at = NULL;
     q->ids.len = q->ids.capacity = 0;
-    q->next_offset = 0;
+    q->log_start = q->next_offset = 0;
 }
 
 /* Without memory the search fails, and starts over later. It keeps nothing meanwhile, so that another search can finish. */
@@ -102,15 +109,33 @@ static enum err remember(const struct forward_repeats *r, int64_t number)
     return OK;
 }
 
-static bool has_id(const struct searched_queue *q, int64_t number)
+/* Counts at most two in each block. */
+static int32_t count_id(const struct searched_queue *q, int64_t number)
 {
+    int32_t count = 0;
+
     for (int32_t first = 0; first < q->ids.len; first += q->block_ids) {
-        if (bsearch(&number, q->ids.at + first, (size_t)MIN(q->ids.len - first, q->block_ids),
-                    sizeof(int64_t), sort_compare_i64) != NULL) {
-            return true;
+        const int64_t *block = q->ids.at + first;
+        const size_t len = (size_t)MIN(q->ids.len - first, q->block_ids);
+        const int64_t *at = bsearch(&number, block, len, sizeof(int64_t), sort_compare_i64);
+
+        if (at != NULL) {
+            count +=
+                1 + ((at > block && at[-1] == number) || (at + 1 < block + len && at[1] == number));
         }
     }
-    return false;
+    return count;
+}
+
+static bool has_id(const struct searched_queue *q, int64_t number)
+{
+    return count_id(q, number) > 0;
+}
+
+/* `offset` is the record's offset in the queue, or ANY_OFFSET. */
+static int64_t body_hash(const struct record *record, int64_t offset)
+{
+    return (int64_t)(bytes_hash(record->value, 0) + (uint64_t)offset);
 }
 
 /* ---- checking a record ---- */
@@ -150,9 +175,6 @@ static enum err select_queue(struct forward_repeats *r, struct uuid topic_id, in
     if (r->wanted == NULL) {
         return fail(ERR_NOMEM, "out of memory for the search of a queue");
     }
-    const int64_t retention_ms = image_topic_by_id(r->core->image, topic_id)->settings.retention_ms;
-
-    r->wanted->expired_ms = retention_ms < 0 ? 0 : r->core->wall_ms - retention_ms;
     r->wanted->topic_id = topic_id;
     r->wanted->partition = partition;
     r->wanted->since_ms = INT64_MAX;
@@ -161,50 +183,40 @@ static enum err select_queue(struct forward_repeats *r, struct uuid topic_id, in
     return OK;
 }
 
-/* Lists the source's other move tasks that may have left a copy and have ids of their own, as below feature level 5. Returns their number. */
-static int32_t old_tasks(const struct forward_repeats *r,
-                         const struct forwarding_record *out[MOVE_TASKS_KEPT])
-{
-    int32_t count = 0;
-
-    for (int32_t i = 0; r->is_for_move && i < MOVE_TASKS_KEPT; i++) {
-        const struct forwarding_record *task = image_forwarding_at(r->core->image, r->topic_id, i);
-
-        if (task != NULL && !move_shares_ids(task) &&
-            (task->state != MOVE_COMPLETED || r->has_leftovers) &&
-            !uuid_equal(task->id, r->forwarding_id)) {
-            out[count++] = task;
-        }
-    }
-    return count;
-}
-
 /* Makes the search begin at or before `since_ms`. A search that must start again goes twice as far back, so that this stays rare. */
 static void extend_back(struct searched_queue *q, int64_t since_ms, int64_t now_ms)
 {
     if (since_ms < q->since_ms) {
         q->since_ms = q->since_ms == INT64_MAX ? since_ms : since_ms - (now_ms - since_ms);
-        q->next_offset = q->ids.len = 0;
+        q->log_start = q->next_offset = q->ids.len = 0;
         q->is_current = q->has_dropped_ids = false;
     }
 }
 
-/* Returns true if a redrive or an unfinished task may have copied the record so long ago that the search could not find the copy. */
-static bool may_have_expired(const struct forward_repeats *r, const struct repeat_query *query)
+/* Returns true if a redrive or an unfinished task may have copied the record to a part of the log that is deleted. */
+static bool may_be_deleted(const struct searched_queue *q, const struct repeat_query *query)
 {
-    const struct forwarding_record *task;
+    const int64_t task_ms =
+        MIN(query->history.unsettled_ms, q->may_lack_own ? query->since_ms : MOVE_NEVER);
 
-    for (int32_t i = 0; (task = image_forwarding_at(r->core->image, r->topic_id, i)) != NULL; i++) {
-        const int64_t end = move_progress_of(task, r->partition).end_offset;
-        const bool is_unfinished = move_shares_ids(task) ? task->created_ms >= query->since_ms
-                                                         : task->state != MOVE_COMPLETED;
+    return q->deleted_ms > 0 &&
+           (MAX(task_ms, query->timestamp_ms) - CLOCK_SKEW_MS <= q->deleted_ms ||
+            (query->received_ms > 0 && query->received_ms - CLOCK_SKEW_MS <= q->redriven_ms));
+}
 
-        if (is_unfinished && forwarding_since_ms(task) < r->wanted->expired_ms &&
-            query->timestamp_ms < r->wanted->expired_ms && (end < 0 || query->offset < end)) {
-            return true;
-        }
-    }
-    return query->received_ms > 0 && query->received_ms - CLOCK_SKEW_MS <= r->wanted->redriven_ms;
+/* The record from which the dead letter was made does not count. */
+static bool has_same_body(const struct forward_repeats *r, const struct record *letter)
+{
+    const struct searched_queue *q = r->wanted;
+    struct bytes partition = forward_header(letter, BYTES("__dlq.errors.partition")),
+                 offset_text = forward_header(letter, BYTES("__dlq.errors.offset"));
+    const int64_t offset = forwarding_take_number(&offset_text, ANY_OFFSET);
+    const bool has_original = bytes_equal(forward_letter_origin(letter),
+                                          image_topic_by_id(r->core->image, q->topic_id)->name) &&
+                              forwarding_take_number(&partition, -1) == q->partition &&
+                              offset >= 0 && has_id(q, body_hash(letter, offset));
+
+    return count_id(q, body_hash(letter, ANY_OFFSET)) > (has_original ? 1 : 0);
 }
 
 static enum err check_partition(struct forward_repeats *r, struct repeat_query query,
@@ -213,13 +225,10 @@ static enum err check_partition(struct forward_repeats *r, struct repeat_query q
     const int64_t now_ms = r->core->wall_ms;
     const bool may_be_redriven = r->is_for_move && query.received_ms > 0;
     int64_t since_ms = may_be_redriven ? MIN(query.since_ms, query.received_ms) : query.since_ms;
-    const struct forwarding_record *tasks[MOVE_TASKS_KEPT];
-    const int32_t task_count = old_tasks(r, tasks);
+    const bool has_old_task = query.history.old_task_ms != MOVE_NEVER;
 
-    for (int32_t i = 0; i < task_count; i++) {
-        since_ms = MIN(since_ms, tasks[i]->created_ms);
-    }
-    if (query.is_fifo && since_ms > now_ms - RECENT_MS && task_count == 0) {
+    since_ms = MIN(since_ms, MAX(query.history.old_task_ms, query.timestamp_ms));
+    if (query.is_fifo && since_ms > now_ms - RECENT_MS && !has_old_task) {
         return OK;
     }
     TRY(select_queue(r, query.queue, partition));
@@ -239,43 +248,33 @@ static enum err check_partition(struct forward_repeats *r, struct repeat_query q
     if (has_id(q, query.number) ||
         (r->is_for_move && query.move_number != query.number && has_id(q, query.move_number))) {
         *out = REPEAT_FOUND;
-    } else if (task_count > 0 && has_id(q, ~query.offset)) {
+    } else if (has_old_task && has_id(q, ~query.offset)) {
         *out = REPEAT_SAME_OFFSET;
-    } else if (r->is_for_move && may_have_expired(r, &query)) {
-        *out = REPEAT_MAY_HAVE_EXPIRED;
-    } else if (q->has_dropped_ids) {
+    } else if (has_old_task && (!query.is_fifo || query.history.is_incomplete) &&
+               has_same_body(r, query.record)) {
+        *out = REPEAT_SAME_BODY;
+    } else if (r->is_for_move && may_be_deleted(q, &query)) {
+        *out = REPEAT_MAY_BE_DELETED;
+    } else if (q->has_dropped_ids && *out == REPEAT_ABSENT) {
         *out = REPEAT_NOT_AMONG_NEWEST;
     }
     return OK;
 }
 
-/* An older broker completes an interrupted task although a consumer hides a message that the task has copied. */
-static void note_leftover(struct forward_repeats *r, int64_t offset)
-{
-    const struct forwarding_record *task;
-
-    for (int32_t i = 0;
-         !r->has_leftovers && (task = image_forwarding_at(r->core->image, r->topic_id, i)) != NULL;
-         i++) {
-        r->has_leftovers = task->state == MOVE_COMPLETED && !move_shares_ids(task) &&
-                           offset < move_progress_of(task, r->partition).end_offset;
-        for (int32_t k = 0; r->has_leftovers && k < r->queues.len; k++) {
-            r->queues.at[k].since_ms = INT64_MAX; /* makes extend_back() start the search again */
-        }
-    }
-}
-
-/* A forwarder writes records with ids to the first partition. A redrive returns a message to the partition that it came from. */
+/* A forwarder writes records with ids to the first partition. A redrive returns a message to the partition that it came from,
+ * and 0.2.0 to any partition. */
 enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query query,
                                enum repeat_result *out)
 {
-    const int32_t partitions = r->is_for_move && query.received_ms > 0
+    const bool has_old_task = query.history.old_task_ms != MOVE_NEVER;
+    const int32_t partitions = has_old_task || (r->is_for_move && query.received_ms > 0)
                                    ? image_topic_by_id(r->core->image, query.queue)->partition_count
                                    : 1;
 
-    if (r->is_for_move && query.is_fifo && !query.was_reset) {
-        note_leftover(r, query.offset);
+    for (int32_t i = 0; has_old_task && !r->has_leftovers && i < r->queues.len; i++) {
+        r->queues.at[i].since_ms = INT64_MAX; /* makes extend_back() start the search again */
     }
+    r->has_leftovers |= has_old_task;
     *out = REPEAT_ABSENT;
     for (int32_t i = 0; i < partitions && *out != REPEAT_FOUND; i++) {
         TRY(check_partition(r, query, i, out));
@@ -302,7 +301,7 @@ enum err forward_unpack(struct core *c, const struct batch *batch, struct buf *r
     return OK;
 }
 
-/* The prefixes of the ids to collect: the forwarder's own, that of redrives, and from `first_old` on those of old_tasks(). */
+/* The prefixes of the ids to collect: the forwarder's own, that of redrives, and from `first_old` on those of old tasks. */
 struct prefixes {
     struct bytes at[2 + MOVE_TASKS_KEPT];
     int32_t count, first_old;
@@ -310,8 +309,7 @@ struct prefixes {
 
 static struct prefixes prefixes_of(struct forward_repeats *r)
 {
-    const struct forwarding_record *tasks[MOVE_TASKS_KEPT];
-    const int32_t task_count = old_tasks(r, tasks);
+    const struct forwarding_record *task;
     struct prefixes p = {0};
 
     p.at[p.count++] = forward_id_prefix(&r->arena, r->forwarding_id, r->partition);
@@ -319,10 +317,34 @@ static struct prefixes prefixes_of(struct forward_repeats *r)
         p.at[p.count++] = forward_id_prefix(&r->arena, r->topic_id, r->partition);
     }
     p.first_old = p.count;
-    for (int32_t i = 0; i < task_count; i++) {
-        p.at[p.count++] = forward_id_prefix(&r->arena, tasks[i]->id, r->partition);
+    for (int32_t i = 0; r->has_leftovers && p.count < (int32_t)COUNT_OF(p.at) &&
+                        (task = image_forwarding_at(r->core->image, r->topic_id, i)) != NULL;
+         i++) {
+        if (!move_shares_ids(task)) {
+            p.at[p.count++] = forward_id_prefix(&r->arena, task->id, r->partition);
+        }
     }
     return p;
+}
+
+static enum err read_record(const struct forward_repeats *r, const struct record *record,
+                            int64_t offset, const struct prefixes *prefixes)
+{
+    struct queue_headers h;
+    int64_t number = 0;
+
+    (void)queue_headers_parse(record, 0, &h);
+    for (int32_t i = 0; i < prefixes->count; i++) {
+        if (bytes_starts_with(h.id, prefixes->at[i]) &&
+            bytes_to_i64(bytes_slice(h.id, prefixes->at[i].len, h.id.len), &number) == OK) {
+            return remember(r, i < prefixes->first_old ? number : ~number);
+        }
+    }
+    if (!r->has_leftovers || forward_header(record, BYTES(SQS_HEADER_ID)).len > 0) {
+        return OK; /* a task's copy never has this header */
+    }
+    TRY(remember(r, body_hash(record, ANY_OFFSET)));
+    return remember(r, body_hash(record, offset));
 }
 
 static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
@@ -338,16 +360,7 @@ static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
     }
     record_reader_init(&reader, records, batch->header.record_count);
     while (record_next(&reader, &record) == OK) {
-        struct queue_headers h;
-        int64_t number = 0;
-
-        (void)queue_headers_parse(&record, 0, &h);
-        for (int32_t i = 0; i < prefixes->count; i++) {
-            if (bytes_starts_with(h.id, prefixes->at[i]) &&
-                bytes_to_i64(bytes_slice(h.id, prefixes->at[i].len, h.id.len), &number) == OK) {
-                TRY(remember(r, i < prefixes->first_old ? number : ~number));
-            }
-        }
+        TRY(read_record(r, &record, batch->header.base_offset + record.offset_delta, prefixes));
     }
     return OK;
 }
@@ -450,11 +463,12 @@ static void start_found(struct routed_call *call, enum kafka_error error)
     }
 }
 
-static void find_start(struct forward_repeats *r)
+static void look_up(struct forward_repeats *r, int64_t timestamp_ms,
+                    void (*done)(struct routed_call *call, enum kafka_error error))
 {
     r->call.out = &r->listed;
-    r->call.done = start_found;
-    offset_lookup_start(sqs_router_of(r->core), &r->call, r->since_ms);
+    r->call.done = done;
+    offset_lookup_start(sqs_router_of(r->core), &r->call, timestamp_ms);
 }
 
 static enum kafka_error error_of_description(const struct routed_call *call)
@@ -480,19 +494,20 @@ static void redrives_found(struct routed_call *call, enum kafka_error error)
 
     for (int32_t i = 0; i < all.len; i++) {
         if (all.at[i].producer_id >= COPY_RANGE_PRODUCER_MIN &&
-            all.at[i].last_timestamp < q->expired_ms) {
+            all.at[i].last_timestamp <= q->deleted_ms) {
             q->redriven_ms = MAX(q->redriven_ms, all.at[i].last_timestamp);
         }
     }
-    find_start(r);
+    look_up(r, r->since_ms, start_found);
 }
 
 /* The state of a redrive's producer outlives its records. */
 static void find_redrives(struct forward_repeats *r)
 {
-    struct describe_producers_request_topic topic = {
-        .name = image_topic_by_id(r->core->image, r->call.topic_id)->name,
-        .partition_indexes = {&r->call.partition, 1}};
+    const struct image_topic *known = image_topic_by_id(r->core->image, r->call.topic_id);
+    struct describe_producers_request_topic topic = {.name =
+                                                         known == NULL ? BYTES("") : known->name,
+                                                     .partition_indexes = {&r->call.partition, 1}};
     const struct describe_producers_request in = {.topics = {&topic, 1}, .weir_only_derived = true};
 
     r->call.api = API_DESCRIBE_PRODUCERS;
@@ -500,6 +515,40 @@ static void find_redrives(struct forward_repeats *r)
     r->call.error_of = error_of_description;
     r->call.done = redrives_found;
     routed_call_start(sqs_router_of(r->core), &r->call, &in);
+}
+
+/* No deleted record is newer than the oldest one that is left. The lookup of an empty log's start has no timestamp. */
+static void log_start_found(struct routed_call *call, enum kafka_error error)
+{
+    struct forward_repeats *r = CONTAINER_OF(call, struct forward_repeats, call);
+    struct searched_queue *q = r->wanted;
+
+    if (error != KAFKA_NONE) {
+        finish(r, error);
+        return;
+    }
+    const struct list_offsets_response_partition *oldest = r->listed.topics.at[0].partitions.at;
+
+    if (oldest->offset > MAX(q->log_start, q->next_offset)) {
+        q->deleted_ms = oldest->timestamp < 0 ? r->core->wall_ms : oldest->timestamp;
+        q->may_lack_own = r->was_interrupted;
+    }
+    q->log_start = oldest->offset;
+    if (r->since_ms <= q->deleted_ms) {
+        find_redrives(r);
+    } else {
+        look_up(r, r->since_ms, start_found);
+    }
+}
+
+static void oldest_found(struct routed_call *call, enum kafka_error error)
+{
+    if (error == KAFKA_NONE && offset_lookup_result(call) < 0) {
+        look_up(CONTAINER_OF(call, struct forward_repeats, call), LOOKUP_LOG_START,
+                log_start_found);
+    } else {
+        log_start_found(call, error);
+    }
 }
 
 void forward_repeats_search(struct forward_repeats *r)
@@ -513,9 +562,9 @@ void forward_repeats_search(struct forward_repeats *r)
                                    .until_us = r->core->now_us + CALL_US};
     if (sqs_router_of(r->core) == NULL) {
         finish(r, KAFKA_STORAGE_ERROR);
-    } else if (r->is_for_move && r->since_ms < r->wanted->expired_ms) {
-        find_redrives(r);
+    } else if (r->is_for_move) {
+        look_up(r, 0, oldest_found);
     } else {
-        find_start(r);
+        look_up(r, r->since_ms, start_found);
     }
 }

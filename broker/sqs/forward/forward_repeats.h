@@ -10,6 +10,7 @@
 #pragma once
 
 #include "base/array.h"
+#include "broker/sqs/forward/move_history.h"
 #include "broker/sqs/route/offset_lookup.h"
 #include "protocol/batch_builder.h"
 #include "schema/describe_producers.h"
@@ -25,13 +26,15 @@ struct forward_repeats {
     void (*done)(struct forward_repeats *r);
 
     struct uuid forwarding_id; /* forward_id_of(); the caller sets it before a search */
-    bool needs_search;         /* forward_repeats_check() has returned ERR_AGAIN */
-    enum kafka_error error;    /* of the last search */
+    bool
+        was_interrupted; /* likewise: this move task may have copied a record without removing it */
+    bool needs_search;   /* forward_repeats_check() has returned ERR_AGAIN */
+    enum kafka_error error; /* of the last search */
 
     /* Private to forward_repeats.c. */
     ARRAY_OF(struct searched_queue) queues;
     struct searched_queue *wanted; /* the queue to search */
-    bool has_leftovers; /* a completed task from below feature level 5 has left a message behind */
+    bool has_leftovers;            /* an old task may have copied one of the checked records */
     int64_t since_ms, end;
     struct arena arena;
     struct routed_call call;
@@ -51,10 +54,13 @@ void forward_repeats_invalidate(struct forward_repeats *r);
 struct repeat_query {
     struct uuid queue; /* the queue's topic id */
     bool is_fifo;
-    bool was_reset; /* the source's group was reset, so it may deliver a moved message again */
-    int64_t number; /* forward_id_number() */
-    int64_t offset, timestamp_ms, move_number; /* only for a move task; see move_id_number() */
-    int64_t since_ms;    /* no forwarder wrote this record or a later one before this time */
+    int64_t number;   /* forward_id_number() */
+    int64_t since_ms; /* no forwarder wrote this record or a later one before this time */
+
+    /* Only for a move task. */
+    int64_t offset, timestamp_ms, move_number; /* see move_id_number() */
+    const struct record *record;
+    struct move_history history;
     int64_t received_ms; /* when the record was first received, possibly by a redrive; 0: never */
 };
 
@@ -64,7 +70,8 @@ enum repeat_result {
     /* A task from below feature level 5 has copied this offset. Its id does not tell a repeat from a replay or a reused offset. */
     REPEAT_SAME_OFFSET,
     REPEAT_NOT_AMONG_NEWEST, /* the search found too many ids, and dropped the oldest */
-    REPEAT_MAY_HAVE_EXPIRED, /* the queue's retention may have deleted the copy of an interrupted move */
+    REPEAT_SAME_BODY, /* a record with the same body may be the copy of 0.2.0 or of a forgotten task */
+    REPEAT_MAY_BE_DELETED, /* retention or a trim may have deleted the copy of an unfinished move */
 };
 
 /* Looks for the record in a queue. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM. */

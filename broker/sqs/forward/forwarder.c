@@ -358,6 +358,7 @@ static void start_writes(struct forward_claim *claim)
         release_records(f);
         return;
     }
+    f->repeats.was_interrupted = f->move.was_interrupted;
     enum err e = forward_batch_start(&f->batch, r, &f->part, f->is_image_current);
 
     if (e == OK) {
@@ -488,17 +489,18 @@ static void counted(struct task *t)
 /* A report has the total so far, not an increment, so it is safe to repeat. */
 static void report(struct forwarder *f)
 {
-    const struct alter_move_task_request in = {.action = BYTES(MOVE_ACTION_REPORT),
-                                               .source = BYTES(""),
-                                               .source_topic_id = f->topic_id,
-                                               .task_id = f->id,
-                                               .destination_arn = BYTES(""),
-                                               .partition = f->partition,
-                                               .end_offset = f->move.progress.end_offset,
-                                               .message_count = f->move.progress.moved,
-                                               .is_done = f->move.progress.is_done,
-                                               .is_settled = f->move.progress.is_settled,
-                                               .failure = bytes_of(f->task.failure)};
+    const struct alter_move_task_request in = {
+        .action = BYTES(MOVE_ACTION_REPORT),
+        .source = BYTES(""),
+        .source_topic_id = f->topic_id,
+        .task_id = f->id,
+        .destination_arn = BYTES(""),
+        .partition = f->partition,
+        .end_offset = f->move.progress.is_done ? f->move.copied_end : f->move.progress.end_offset,
+        .message_count = f->move.progress.moved,
+        .is_done = f->move.progress.is_done,
+        .is_settled = f->move.progress.is_settled,
+        .failure = bytes_of(f->task.failure)};
 
     f->move.reported_us = f->pool->core->now_us;
     set_state(f, FORWARDER_REPORTING);
@@ -577,6 +579,10 @@ static void settle(struct forwarder *f)
 
 static void retire(struct forwarder *f)
 {
+    if (f->kind == FORWARDING_MOVE_TASK && f->is_started && !f->move.progress.is_done) {
+        f->move.progress.is_done = f->move.is_unsaved =
+            true; /* reports how far a cancelled task got */
+    }
     if (f->kind == FORWARDING_SUBSCRIPTION && !f->is_state_deleted) {
         catch_up(f, delete_state);
     } else if (f->kind == FORWARDING_MOVE_TASK && f->needs_release && !f->move.has_released) {

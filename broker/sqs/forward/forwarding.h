@@ -21,13 +21,12 @@
 /* From feature level 5 on: the start time in ms of the oldest task that may have copied a message without removing
  * it from the source. */
 #define MOVE_SINCE "since"
-/* The beginning of the MOVE_FAILURE of a task that has stopped to avoid a repeat. */
-#define MOVE_ALREADY_COPIED "an interrupted task has already copied the message at offset "
 
 enum { FORWARD_REASON_BYTES = 512 };
 
 struct move_progress {
-    int64_t end_offset; /* the partition's end when the task began there; -1: it has not begun */
+    /* The partition's end when the task began there; -1: it has not begun. Once it is done, this includes the newer messages that it took. */
+    int64_t end_offset;
     int64_t moved;
     bool is_done;
     bool is_settled; /* no message that any task may have copied is still in the partition */

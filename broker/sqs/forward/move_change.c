@@ -70,35 +70,25 @@ static bool check_destination(struct forwarding_change *c, const struct image *i
                              "standard queues.");
 }
 
-/* Returns true if the task has only failed at another task's copy. Repeating such a task must not push that other task out of the list. */
-static bool has_only_found_a_copy(const struct forwarding_record *task)
-{
-    return task->moved == 0 &&
-           bytes_starts_with(name_values_get(NAME_VALUES(task->attributes), MOVE_FAILURE),
-                             BYTES(MOVE_ALREADY_COPIED));
-}
-
-static bool is_removed_before(const struct forwarding_record *a, const struct forwarding_record *b)
-{
-    return has_only_found_a_copy(a) != has_only_found_a_copy(b) ? has_only_found_a_copy(a)
-                                                                : a->created_ms < b->created_ms;
-}
-
-/* Writes the task, and removes the oldest one if the queue has too many. Times are kept distinct, because they order the tasks. */
+/* Writes the task, and removes the oldest one if the queue has too many of its kind (move_history.h).
+ * Times are kept distinct, because they order the tasks. */
 static bool add_task(struct metadata *m, struct forwarding_change *c,
                      struct forwarding_record *task)
 {
     const struct forwarding_record *other, *oldest = NULL;
     int32_t count = 0;
 
-    for (; (other = image_forwarding_at(metadata_draft(m), task->source_topic_id, count)) != NULL;
-         count++) {
+    for (int32_t i = 0;
+         (other = image_forwarding_at(metadata_draft(m), task->source_topic_id, i)) != NULL; i++) {
         if (other->state == MOVE_RUNNING) {
             return forwarding_refuse(c, KAFKA_INVALID_REQUEST,
                                      "There is already a task running. Only one active task is "
                                      "allowed for a source queue arn at a given time.");
         }
-        oldest = oldest == NULL || is_removed_before(other, oldest) ? other : oldest;
+        if (move_shares_ids(other) == move_shares_ids(task)) {
+            oldest = oldest == NULL || other->created_ms < oldest->created_ms ? other : oldest;
+            count++;
+        }
         task->created_ms = MAX(task->created_ms, other->created_ms + 1);
     }
     if (!put(m, c, task)) {
@@ -140,20 +130,7 @@ static int64_t unsettled_since_ms(const struct image *image, struct uuid source)
 
 bool move_is_unsettled(const struct image *image, struct uuid source)
 {
-    const struct forwarding_record *newest = newest_task(image, source);
-
-    if (newest == NULL || move_shares_ids(newest)) {
-        return newest != NULL && unsettled_since_ms(image, source) >= 0;
-    }
-    /* Below feature level 5, no task reports that the copies of an interrupted one have left the source. */
-    const struct forwarding_record *task;
-
-    for (int32_t i = 0; (task = image_forwarding_at(image, source, i)) != NULL; i++) {
-        if (task->state != MOVE_COMPLETED) {
-            return true;
-        }
-    }
-    return false;
+    return image_forwarding_at(image, source, 0) != NULL && unsettled_since_ms(image, source) >= 0;
 }
 
 static bool start(struct metadata *m, struct forwarding_change *c)
@@ -238,9 +215,10 @@ static bool report(struct metadata *m, struct forwarding_change *c)
     }
     struct forwarding_record task = *stored;
     const struct move_progress old = move_progress_of(stored, in->partition);
-    const struct move_progress now = {old.end_offset < 0 ? in->end_offset : old.end_offset,
-                                      MAX(old.moved, in->message_count), old.is_done || in->is_done,
-                                      old.is_settled || in->is_settled};
+    const struct move_progress now = {
+        old.end_offset < 0 || in->is_done ? MAX(old.end_offset, in->end_offset) : old.end_offset,
+        MAX(old.moved, in->message_count), old.is_done || in->is_done,
+        old.is_settled || in->is_settled};
     struct name_values attributes = move_progress_put(c->rq->arena, stored, in->partition, now);
     bool is_complete = now.is_done;
 

@@ -21,5 +21,6 @@ enum {
 /* Holds the request until `out` is filled in. */
 void move_change_submit(struct request *rq, struct alter_move_task_response *out);
 
-/* Returns true if `source` is the topic of a queue that may still have a message that a move task has copied. */
+/* Returns true if `source` is the topic of a queue that may still have a message that a move task has copied.
+ * For tasks from below feature level 5, ask move_history.h. */
 bool move_is_unsettled(const struct image *image, struct uuid source);
