@@ -75,6 +75,9 @@ static void committed(void *state, int64_t end_offset)
     struct hosted_groups *h = state;
 
     groups_durable(h->groups, end_offset);
+    if (offsets_need_rewind(h->groups)) {
+        rewind_monitor_wake(&h->rewind);
+    }
     share_monitor_watch(&h->monitor);
 }
 

@@ -47,12 +47,17 @@ static struct offsets_backup_group new_group(struct offsets_collector *c, struct
     return g;
 }
 
+static bool is_saved(const struct offsets_collector *c, struct uuid topic_id)
+{
+    const struct image_topic *topic = image_topic_by_id(c->image, topic_id);
+
+    return topic != NULL && topic->settings.remote.enabled;
+}
+
 static void add_offset(struct offsets_collector *c, struct offsets_backup_group *g,
                        struct offsets_backup_offset o)
 {
-    const struct image_topic *topic = image_topic_by_id(c->image, o.topic_id);
-
-    if (!c->scratch.exhausted && topic != NULL && topic->settings.remote.enabled && o.offset >= 0) {
+    if (!c->scratch.exhausted && is_saved(c, o.topic_id) && o.offset >= 0) {
         o.metadata = o.metadata.len == 0 ? BYTES("") : arena_copy(c->store.task.arena, o.metadata);
         g->offsets.at[g->offsets.len++] = o;
     }
@@ -105,6 +110,9 @@ static enum kafka_error add_consumer_group(struct offsets_collector *c,
             const struct offset_fetch_response_group_partition *p =
                 &in->topics.at[i].partitions.at[k];
 
+            if (p->error_code != KAFKA_NONE && is_saved(c, in->topics.at[i].topic_id)) {
+                return p->error_code;
+            }
             add_offset(c, &g,
                        (struct offsets_backup_offset){.topic_id = in->topics.at[i].topic_id,
                                                       .partition_index = p->partition_index,

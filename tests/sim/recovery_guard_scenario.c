@@ -5,6 +5,12 @@
 #include "protocol/election_type.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/elect_leaders.h"
+#include "schema/end_txn.h"
+#include "schema/find_coordinator.h"
+#include "schema/init_producer_id.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
+#include "schema/txn_offset_commit.h"
 #include "tests/sim/operator/shell.h"
 #include "tests/sim/sim_disk_copy.h"
 #include "tests/sim/sqs_caller.h"
@@ -177,7 +183,7 @@ static void lose_what_the_group_has_read(struct estate *e, const char *offsets_n
     estate_sleep(e, SETTLE_MS);
     (void)append(s, 1);
     (void)append(s, 1);
-    (void)shell_until(e, s, "group seek g --to 2 --yes");
+    (void)shell_until(e, s, "group seek g -t t --to 2 --yes");
     (void)shell_until(e, s, "group seek idle -t t --to end --yes");
     estate_sleep(e, SETTLE_MS);
     site_power_off(s, 0);
@@ -304,10 +310,10 @@ SCENARIO(recovery_guard_moves_groups_back_after_any_unclean_election, SIM_FEW_SE
     end(&e);
 }
 
-SCENARIO(recovery_guard_refuses_at_level_4_only_if_a_group_could_skip, SIM_FEW_SEEDS)
+SCENARIO(recovery_guard_refuses_below_level_6_only_if_a_group_could_skip, SIM_FEW_SEEDS)
 {
     const char *const settings[] = {"offsets.topic.num.partitions", "1", "weir.feature.level.max",
-                                    "4", NULL};
+                                    run->seed % 2 ? "4" : "5", NULL};
     const bool is_offline = run->seed % 3 == 0;
     struct estate e;
     struct site *s = begin(&e, run, settings);
@@ -325,6 +331,58 @@ SCENARIO(recovery_guard_refuses_at_level_4_only_if_a_group_could_skip, SIM_FEW_S
     end(&e);
 }
 
+/* Requests the offset of group "g" as a consumer does. Returns -1 if that is refused. */
+static int64_t fetch_offset(const struct site *s, int broker)
+{
+    struct offset_fetch_request_group_topic topic = {.name = BYTES("t"),
+                                                     .topic_id = script_topic_id(s->client, "t"),
+                                                     .partition_indexes = {&(int32_t){0}, 1}};
+    struct offset_fetch_request_group group = {
+        .group_id = BYTES("g"), .member_epoch = -1, .topics = {&topic, 1}};
+    const struct offset_fetch_request rq = {.groups = {&group, 1}};
+    struct offset_fetch_response rs;
+
+    /* The first call may find that the broker has restarted. */
+    SCENARIO_CHECK(script_try(s->client, broker, API_OFFSET_FETCH, &rq, &rs) ||
+                       script_call(s->client, broker, API_OFFSET_FETCH, &rq, &rs),
+                   "no response");
+    return rs.groups.at[0].error_code != KAFKA_NONE
+               ? -1
+               : rs.groups.at[0].topics.at[0].partitions.at[0].committed_offset;
+}
+
+/* The coordinator is down during the election, and returns after the survivor has failed too. */
+SCENARIO(recovery_guard_serves_a_group_whose_partition_is_offline_again, SIM_FEW_SEEDS)
+{
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    script_create(s->client, &(struct script_topic){
+                                 .name = "u", .partitions = 1, .brokers = {2}, .replicas = 1});
+    (void)shell_until(&e, s, "group seek g -t u --to start --yes");
+    lose_what_the_group_has_read(&e, "0");
+    elect_and_append(&e, 2);
+    site_power_off(s, 1);
+    site_power_on(s, 0);
+    estate_sleep(&e, 2 * SETTLE_MS);
+    SCENARIO_CHECK(fetch_offset(s, 0) < 0, "an unchecked offset is served");
+    const struct command_result r = shell_try(&e, s, "group lag g -o jsonl");
+
+    SCENARIO_CHECK(strstr(r.out, "\"committed\":0") != NULL, "topic u is missing: %s%s", r.out,
+                   r.err);
+    if (run->seed % 2) {
+        site_power_on(s, 1);
+    } else {
+        expect(&e, "partition recover t --yes --accept-loss --force", 0, "Recovered 1 partition");
+    }
+    estate_sleep(&e, SETTLE_MS);
+    const int64_t log_end = append(s, 1);
+
+    SCENARIO_CHECK(fetch_offset(s, 0) == (run->seed % 2 ? 1 : MIN(2, log_end)),
+                   "the offset is wrong");
+    end(&e);
+}
+
 /* Appends a record that only node 0 has. */
 static void append_alone(struct estate *e)
 {
@@ -339,6 +397,177 @@ static void lose_node_0(struct estate *e, int new_records)
     site_power_on(e->primary, 1);
     estate_sleep(e, 2 * SETTLE_MS);
     elect_and_append(e, new_records);
+}
+
+static struct init_producer_id_response commit_in_transaction(struct estate *e, int64_t offset)
+{
+    struct site *s = e->primary;
+    struct bytes name = BYTES("x");
+    const struct find_coordinator_request find = {.key_type = 1, .coordinator_keys = {&name, 1}};
+    const struct init_producer_id_request init = {.transactional_id = name,
+                                                  .transaction_timeout_ms = 600000,
+                                                  .producer_id = -1,
+                                                  .producer_epoch = -1};
+    struct find_coordinator_response found;
+    struct init_producer_id_response id;
+    struct txn_offset_commit_response rs;
+
+    (void)script_call(s->client, 2, API_FIND_COORDINATOR, &find, &found);
+    (void)shell_until(e, s, "partition move __transaction_state --onto 2");
+    estate_sleep(e, SETTLE_MS);
+    SCENARIO_CHECK(script_call(s->client, 2, API_INIT_PRODUCER_ID, &init, &id) &&
+                       id.error_code == KAFKA_NONE,
+                   "no producer id");
+    struct txn_offset_commit_request_partition partition = {.committed_offset = offset,
+                                                            .committed_leader_epoch = -1};
+    struct txn_offset_commit_request_topic topic = {.name = BYTES("t"),
+                                                    .topic_id = script_topic_id(s->client, "t"),
+                                                    .partitions = {&partition, 1}};
+    struct txn_offset_commit_request rq;
+
+    txn_offset_commit_request_init(&rq);
+    rq.transactional_id = name;
+    rq.group_id = BYTES("g");
+    rq.producer_id = id.producer_id;
+    rq.producer_epoch = id.producer_epoch;
+    rq.topics = (struct txn_offset_commit_request_topics){&topic, 1};
+    SCENARIO_CHECK(script_call(s->client, 2, API_TXN_OFFSET_COMMIT, &rq, &rs) &&
+                       rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE,
+                   "the commit fails");
+    return id;
+}
+
+static struct site *begin_with_coordinator_on_node_2(struct estate *e, struct scenario_run *run)
+{
+    static const char *const settings[] = {"offsets.topic.num.partitions",
+                                           "1",
+                                           "transaction.state.log.num.partitions",
+                                           "1",
+                                           "transaction.state.log.min.isr",
+                                           "1",
+                                           "offsets.topic.replication.factor",
+                                           "1",
+                                           "transaction.state.log.replication.factor",
+                                           "1",
+                                           "offsets.retention.check.interval.ms",
+                                           "1000",
+                                           NULL};
+    struct site *s = begin(e, run, settings);
+
+    (void)append(s, 1);
+    (void)shell_until(e, s, "group seek g -t t --to start --yes");
+    (void)shell_until(e, s, "partition move __consumer_offsets --onto 2");
+    return s;
+}
+
+SCENARIO(recovery_guard_moves_the_offset_of_an_open_transaction_back, SIM_FEW_SEEDS)
+{
+    struct estate e;
+    struct site *s = begin_with_coordinator_on_node_2(&e, run);
+    const struct init_producer_id_response id = commit_in_transaction(&e, 2);
+    const struct end_txn_request rq = {.transactional_id = BYTES("x"),
+                                       .producer_id = id.producer_id,
+                                       .producer_epoch = id.producer_epoch,
+                                       .committed = run->seed % 2};
+    struct end_txn_response rs;
+
+    append_alone(&e);
+    lose_node_0(&e, 3);
+    SCENARIO_CHECK(script_call(s->client, 2, API_END_TXN, &rq, &rs) && rs.error_code == KAFKA_NONE,
+                   "the transaction does not end");
+    estate_sleep(&e, SETTLE_MS);
+    SCENARIO_CHECK(fetch_offset(s, 2) == (rq.committed ? 1 : 0), "the offset is wrong");
+    end(&e);
+}
+
+static void commit_with_epoch(const struct site *s, int64_t offset, int32_t epoch)
+{
+    struct offset_commit_request_partition partition = {.committed_offset = offset,
+                                                        .committed_leader_epoch = epoch};
+    struct offset_commit_request_topic topic = {.name = BYTES("t"),
+                                                .topic_id = script_topic_id(s->client, "t"),
+                                                .partitions = {&partition, 1}};
+    struct offset_commit_request rq;
+    struct offset_commit_response rs;
+
+    offset_commit_request_init(&rq);
+    rq.group_id = BYTES("g");
+    rq.topics = (struct offset_commit_request_topics){&topic, 1};
+    SCENARIO_CHECK(script_call(s->client, 2, API_OFFSET_COMMIT, &rq, &rs) &&
+                       rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE,
+                   "the commit fails");
+}
+
+/* A consumer finishes a lost record after the election, commits, and exits. */
+SCENARIO(recovery_guard_moves_a_late_commit_back, SIM_FEW_SEEDS)
+{
+    struct estate e;
+    struct site *s = begin_with_coordinator_on_node_2(&e, run);
+
+    append_alone(&e);
+    const int32_t lost_epoch = script_replica(s->client, 0, "t", 0)->replica.role.epoch;
+
+    lose_node_0(&e, 3);
+    for (int i = 0; i < 2; i++) {
+        commit_with_epoch(s, 2, lost_epoch);
+        estate_sleep(&e, SETTLE_MS);
+        SCENARIO_CHECK(fetch_offset(s, 2) == 1, "the group skips a new record");
+    }
+    const int32_t harmless[] = {-1, 0, script_replica(s->client, 1, "t", 0)->replica.role.epoch};
+
+    site_power_off(s, 1);
+    commit_with_epoch(s, 0, lost_epoch);
+    SCENARIO_CHECK(fetch_offset(s, 2) == 0, "each commit of a surviving record needs the leader");
+    for (size_t i = 0; i < COUNT_OF(harmless); i++) {
+        commit_with_epoch(s, 3, harmless[i]);
+        SCENARIO_CHECK(fetch_offset(s, 2) == 3, "the commit of a new record is not served");
+    }
+    end(&e);
+}
+
+enum { RETENTION_MS = 90 * 1000 };
+
+static void commit_with_retention(struct estate *e, int64_t offset)
+{
+    enum { VERSION = 2 }; /* newer versions have no retention */
+    struct offset_commit_request_partition partition = {.committed_offset = offset,
+                                                        .committed_leader_epoch = -1};
+    struct offset_commit_request_topic topic = {.name = BYTES("t"), .partitions = {&partition, 1}};
+    struct offset_commit_request rq;
+    uint8_t body[128];
+    struct wire_writer w = wire_writer_of(body, sizeof(body));
+
+    offset_commit_request_init(&rq);
+    rq.group_id = BYTES("g");
+    rq.retention_time_ms = RETENTION_MS;
+    rq.topics = (struct offset_commit_request_topics){&topic, 1};
+    const struct bytes encoded = {body, message_size(&offset_commit_request_message, VERSION, &rq)};
+
+    message_write(&w, &offset_commit_request_message, VERSION, &rq);
+    (void)script_try_bytes(
+        e->primary->client, 2,
+        (struct script_request){API_OFFSET_COMMIT, VERSION, encoded, SCRIPT_TRY_US});
+}
+
+SCENARIO(recovery_guard_keeps_the_retention_of_a_commit, SIM_FEW_SEEDS)
+{
+    const bool commits_again = run->seed % 2;
+    struct estate e;
+    struct site *s = begin_with_coordinator_on_node_2(&e, run);
+
+    append_alone(&e);
+    commit_with_retention(&e, 2);
+    lose_node_0(&e, 3);
+    if (commits_again) {
+        commit_with_retention(&e, 3);
+    }
+    site_power_off(s, 2);
+    site_power_on(s, 2);
+    estate_sleep(&e, SETTLE_MS);
+    SCENARIO_CHECK(fetch_offset(s, 2) == (commits_again ? 3 : 1), "the offset is wrong");
+    estate_sleep(&e, 2 * RETENTION_MS);
+    SCENARIO_CHECK(fetch_offset(s, 2) < 0, "the offset does not expire");
+    end(&e);
 }
 
 static void lose_node_0_while_consuming(void *estate, uint32_t request)

@@ -239,7 +239,8 @@ static bool has_committed(const struct offset_fetch_response_group *g, struct by
         for (int32_t k = 0;
              bytes_equal(g->topics.at[i].name, topic) && k < g->topics.at[i].partitions.len; k++) {
             if (g->topics.at[i].partitions.at[k].partition_index == partition) {
-                return g->topics.at[i].partitions.at[k].committed_offset >= 0;
+                return g->topics.at[i].partitions.at[k].committed_offset >= 0 ||
+                       g->topics.at[i].partitions.at[k].error_code == KAFKA_UNSTABLE_OFFSET_COMMIT;
             }
         }
     }

@@ -119,6 +119,8 @@ static struct offset_commit_request_topics changed_offsets(struct consume *k)
         for (int32_t i = 0; i < changed.len; i++) {
             if (s->partitions[i].at != s->committed[i]) {
                 changed.at[count].partition_index = s->partitions[i].index;
+                changed.at[count].committed_leader_epoch =
+                    s->partitions[i].epoch > 0 ? s->partitions[i].epoch : -1;
                 changed.at[count++].committed_offset = s->partitions[i].at;
             }
         }

@@ -235,9 +235,11 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     if (t == NULL) {
         return ERR_NOMEM;
     }
-    const size_t epoch_bytes = value->weir_partition_epoch > 0 ? sizeof(int32_t) : 0;
+    const size_t mark_bytes = value->weir_partition_epoch > 0 ? sizeof(struct offset_mark) : 0;
+    struct offset_mark mark =
+        offsets_mark(mark_bytes > 0 ? partition_find(g, t, key->partition) : NULL);
     struct committed_offset *o =
-        partition_get(g, group, t, key->partition, value->metadata.len + epoch_bytes);
+        partition_get(g, group, t, key->partition, value->metadata.len + mark_bytes);
     if (o == NULL) {
         topic_drop_if_empty(g, group, t);
         return ERR_NOMEM;
@@ -246,9 +248,10 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     o->offset = value->offset;
     o->leader_epoch = value->leader_epoch;
     o->is_copied = value->weir_copied;
-    o->has_partition_epoch = epoch_bytes > 0;
-    if (o->has_partition_epoch) {
-        memcpy(o->metadata + value->metadata.len, &value->weir_partition_epoch, sizeof(int32_t));
+    o->has_mark = mark_bytes > 0;
+    if (o->has_mark) {
+        mark.epoch = value->weir_partition_epoch;
+        memcpy(o->metadata + value->metadata.len, &mark, sizeof(mark));
     }
     o->stamp_ms = stamp_ms;
     o->retention_ms = retention_of(value);
@@ -257,6 +260,17 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
         memcpy(o->metadata, value->metadata.at, value->metadata.len);
     }
     return OK;
+}
+
+void offsets_set_mark(struct groups *g, const struct offset_commit_key *key,
+                      struct offset_mark mark)
+{
+    struct committed_offset *o =
+        partition_find(g, topic_find(g, group_find(g, key->group), key->topic), key->partition);
+
+    if (o->has_mark) {
+        memcpy(o->metadata + o->metadata_len, &mark, sizeof(mark));
+    }
 }
 
 void offsets_deinit(struct groups *g, struct group *group)

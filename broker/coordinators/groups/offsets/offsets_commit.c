@@ -318,6 +318,10 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
         value.leader_epoch = in->committed_leader_epoch;
         value.topic_id = t->id;
     }
+    if (value.weir_partition_epoch > 0) {
+        offsets_mark_late_commit(c->g, &key, offsets_find(c->g, c->group, key.topic, key.partition),
+                                 &value);
+    }
     struct group_record r = GROUP_RECORD(
         offset_commit, expires ? VALUE_VERSION_EXPIRY : OFFSET_VALUE_VERSION, &key, &value);
     r.stamp_ms = groups_stamp_ms(c->g);

@@ -8,6 +8,7 @@
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/image/leaders.h"
 #include "broker/security/authorizer.h"
 #include "schema/offset_fetch.h"
 
@@ -104,6 +105,19 @@ static void answer_topics(struct offsets_fetch *f, const struct offset_fetch_req
 
 /* ---- all ---- */
 
+/* The offset of an offline partition can stay unchecked for any time, so it must not hide the group's other offsets. */
+static void withhold(struct offsets_fetch *f, const struct image_topic *t,
+                     struct offset_fetch_response_group_partition *out)
+{
+    const struct leader leader = leader_of(t, out->partition_index);
+    const struct image_broker *broker = image_broker_find(groups_image(f->g), leader.broker);
+
+    f->has_unchecked |= broker != NULL && !broker->fenced &&
+                        leader.epoch >= t->partitions[out->partition_index].takeover.forced_term;
+    answer_offset(f, NULL, out);
+    out->error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;
+}
+
 /* `t`: what has that name now, or NULL. An offset of a former topic of the name is nobody's. */
 static void answer_whole_topic(struct offsets_fetch *f, const struct offsets_topic *topic,
                                const struct image_topic *t,
@@ -118,8 +132,11 @@ static void answer_whole_topic(struct offsets_fetch *f, const struct offsets_top
     for (int32_t i = 0; i < out->partitions.len && offsets != NULL; i++) {
         if (t == NULL || !offsets_of_other_topic(offsets[i], t->id)) {
             out->partitions.at[shown].partition_index = offsets[i]->partition;
-            f->has_unchecked |= offsets_is_unchecked(t, offsets[i]);
-            answer_stable(f, topic->name, offsets[i], &out->partitions.at[shown++]);
+            answer_stable(f, topic->name, offsets[i], &out->partitions.at[shown]);
+            if (offsets_is_unchecked(t, offsets[i])) {
+                withhold(f, t, &out->partitions.at[shown]);
+            }
+            shown++;
         }
     }
     out->partitions.len = shown;

@@ -27,9 +27,9 @@ struct committed_offset {
     int32_t partition;
     int32_t leader_epoch; /* of the last record read; -1: not known */
     uint32_t metadata_len;
-    uint32_t metadata_max : 30;   /* sharing a word saves 16 bytes in the allocator */
-    bool is_copied : 1;           /* by a cluster link */
-    bool has_partition_epoch : 1; /* few offsets have one, so it follows the metadata */
+    uint32_t metadata_max : 30; /* sharing a word saves 16 bytes in the allocator */
+    bool is_copied : 1;         /* by a cluster link */
+    bool has_mark : 1;          /* few offsets have one, so it follows the metadata */
     uint8_t metadata[];
 };
 
@@ -57,16 +57,28 @@ static inline struct bytes offsets_metadata(const struct committed_offset *o)
 {
     return (struct bytes){o->metadata, o->metadata_len};
 }
-/* Returns the commit's weir_partition_epoch. */
-static inline int32_t offsets_partition_epoch(const struct committed_offset *o)
-{
-    int32_t epoch = 0;
 
-    if (o->has_partition_epoch) {
-        memcpy(&epoch, o->metadata + o->metadata_len, sizeof(epoch));
+/* What an offset has in addition once its partition has had a forced recovery (offsets_rewind.h). */
+struct offset_mark {
+    int32_t epoch; /* the commit's weir_partition_epoch */
+    /* The last check, kept only in memory: after the recovery in `forced_term`, `last_epoch` ends at the offset `end`. */
+    int32_t forced_term, last_epoch;
+    int64_t end;
+};
+
+/* Returns zeros if `o` is NULL or has no mark. */
+static inline struct offset_mark offsets_mark(const struct committed_offset *o)
+{
+    struct offset_mark mark = {0};
+
+    if (o != NULL && o->has_mark) {
+        memcpy(&mark, o->metadata + o->metadata_len, sizeof(mark));
     }
-    return epoch;
+    return mark;
 }
+/* Replaces the mark of a stored offset, if it has one. */
+void offsets_set_mark(struct groups *g, const struct offset_commit_key *key,
+                      struct offset_mark mark);
 /* Was it committed for another topic of that name? */
 static inline bool offsets_of_other_topic(const struct committed_offset *o, struct uuid topic_id)
 {
@@ -76,6 +88,10 @@ static inline bool offsets_of_other_topic(const struct committed_offset *o, stru
 
 /* Returns the weir_partition_epoch for a new commit (offsets_rewind.h). */
 int32_t offsets_current_epoch(const struct image_topic *t, int32_t partition);
+/* Makes a new commit unchecked if its leader epoch shows that it may refer to a lost record. `old` is the stored offset, or NULL. */
+void offsets_mark_late_commit(struct groups *g, const struct offset_commit_key *key,
+                              const struct committed_offset *old,
+                              struct offset_commit_value *value);
 /* Returns true if the offset is unchecked (offsets_rewind.h). Both arguments may be NULL. */
 bool offsets_is_unchecked(const struct image_topic *t, const struct committed_offset *o);
 

@@ -1,6 +1,9 @@
 /* broker/coordinators/groups/offsets/offsets_rewind.c: finds unchecked offsets, and writes them again.
  *
- * A rewritten offset keeps its expiry time. Recoveries below feature level 5 are ignored, because later commits were not marked.
+ * A rewritten offset keeps its expiry time. Recoveries below feature level 6 are ignored, because later commits were not marked.
+ *
+ * A leader epoch from before the last recovery is not kept. Some clients repeat the epoch that they have fetched in all their commits,
+ * which would then look late.
  */
 #include "broker/coordinators/groups/offsets/offsets_rewind.h"
 
@@ -30,18 +33,36 @@ int32_t offsets_current_epoch(const struct image_topic *t, int32_t partition)
 
 bool offsets_is_unchecked(const struct image_topic *t, const struct committed_offset *o)
 {
-    return t != NULL && o != NULL && offsets_partition_epoch(o) < forced_term_of(t, o->partition) &&
+    return t != NULL && o != NULL && offsets_mark(o).epoch < forced_term_of(t, o->partition) &&
            !offsets_of_other_topic(o, t->id);
 }
 
-/* Returns an epoch between the commit and the next forced recovery. */
-static int32_t last_epoch_of(const struct image_topic *t, const struct committed_offset *o)
+/* Returns an epoch between a commit with this weir_partition_epoch and the next forced recovery. */
+static int32_t last_epoch_of(const struct image_topic *t, int32_t partition, int32_t epoch)
 {
-    const struct image_takeover *takeover = &t->partitions[o->partition].takeover;
-    const int32_t epoch = offsets_partition_epoch(o);
+    const struct image_takeover *takeover = &t->partitions[partition].takeover;
 
     return epoch == 0 ? takeover->first_forced_term - 1
                       : epoch + MIN(takeover->forced_term - epoch, FORCED_TERM_GAP / 2) - 1;
+}
+
+/* A consumer that catches up on surviving records commits old epochs too. The mark spares it a check for each commit. */
+void offsets_mark_late_commit(struct groups *g, const struct offset_commit_key *key,
+                              const struct committed_offset *old, struct offset_commit_value *value)
+{
+    const struct image_topic *t = image_topic_by_id(groups_image(g), value->topic_id);
+    const int32_t term = forced_term_of(t, key->partition), epoch = value->leader_epoch;
+    const struct offset_mark mark = offsets_mark(old);
+
+    if (epoch <= 0 || epoch >= term) { /* some clients send 0 for an unknown epoch */
+        return;
+    }
+    value->leader_epoch = OFFSET_NO_EPOCH;
+    if (mark.forced_term != term || mark.last_epoch != last_epoch_of(t, key->partition, epoch) ||
+        value->offset > mark.end) {
+        value->weir_partition_epoch = epoch;
+        g->needs_rewind = true;
+    }
 }
 
 void offsets_rewind_note(struct groups *g, struct bytes topic, int32_t partition, int32_t epoch)
@@ -72,13 +93,13 @@ static void list_topic(const struct groups *g, const struct group *group,
         const struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
 
         if (l->count < l->max && offsets_is_unchecked(t, o) && l->skip-- <= 0) {
-            l->out[l->count++] =
-                (struct unchecked_offset){.group = arena_copy(l->arena, group->id),
-                                          .topic = arena_copy(l->arena, t->name),
-                                          .topic_id = t->id,
-                                          .partition = o->partition,
-                                          .forced_term = forced_term_of(t, o->partition),
-                                          .last_epoch = last_epoch_of(t, o)};
+            l->out[l->count++] = (struct unchecked_offset){
+                .group = arena_copy(l->arena, group->id),
+                .topic = arena_copy(l->arena, t->name),
+                .topic_id = t->id,
+                .partition = o->partition,
+                .forced_term = forced_term_of(t, o->partition),
+                .last_epoch = last_epoch_of(t, o->partition, offsets_mark(o).epoch)};
         }
     }
 }
@@ -106,8 +127,7 @@ int32_t offsets_list_unchecked(struct groups *g, struct arena *arena, int32_t sk
 
 bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t end)
 {
-    /* A new record would discard the offset of an open transaction. */
-    if (g->base.state != COORDINATOR_ACTIVE || pending_has(g, u->group, u->topic, u->partition) ||
+    if (g->base.state != COORDINATOR_ACTIVE ||
         !g->base.host.has_room(g->base.host.context, COORDINATOR_ROOM_BYTES)) {
         return false;
     }
@@ -117,22 +137,27 @@ bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t 
         group == NULL ? NULL : offsets_find(g, group, u->topic, u->partition);
 
     if (!offsets_is_unchecked(t, o) || forced_term_of(t, u->partition) != u->forced_term ||
-        last_epoch_of(t, o) != u->last_epoch) {
+        last_epoch_of(t, o->partition, offsets_mark(o).epoch) != u->last_epoch) {
         return true;
     }
+    const struct offset_commit_key key = {
+        .group = u->group, .topic = u->topic, .partition = u->partition};
     const bool is_lost = o->offset > end;
 
+    offsets_set_mark(
+        g, &key, (struct offset_mark){offsets_mark(o).epoch, u->forced_term, u->last_epoch, end});
+    if (pending_has(g, u->group, u->topic, u->partition)) {
+        return false; /* a new record would discard the offset of the open transaction */
+    }
     if (is_lost) {
         log_warn("moving a group back, because an unclean election lost records that it had read",
                  "group=%.*s topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64,
                  BYTES_ARG(u->group), BYTES_ARG(u->topic), u->partition, o->offset, end);
     }
     coordinator_begin(&g->base);
-    const struct offset_commit_key key = {
-        .group = u->group, .topic = u->topic, .partition = u->partition};
     const struct offset_commit_value value = {
         .offset = MIN(o->offset, end),
-        .leader_epoch = is_lost ? OFFSET_NO_EPOCH : o->leader_epoch,
+        .leader_epoch = OFFSET_NO_EPOCH,
         .metadata = is_lost || o->metadata_len == 0
                         ? BYTES("")
                         : arena_copy(&g->base.scratch, offsets_metadata(o)),

@@ -3,7 +3,8 @@
  * New records get the offsets of the lost ones, so a group that had read the lost records would skip the new ones. Many clients commit
  * no leader epoch, and cannot detect that. So once a partition has had a forced recovery, each commit stores the partition's epoch.
  *
- * An offset is unchecked if it was committed before its partition's last forced recovery. OffsetFetch refuses it with a retriable error,
+ * An offset is unchecked if it was committed before its partition's last forced recovery, or with a leader epoch from before it.
+ * OffsetFetch refuses it with a retriable error,
  * until broker/coordinators/rewind_monitor.h has found where the surviving records end. The coordinator may be offline during any number
  * of recoveries. Share groups need none of this, because the partition's leader truncates their state.
  *
