@@ -5,7 +5,8 @@
  * ADMITTED   Its records pass without a request, for up to ADMITTED_US.
  * CONFIRMED  It means the same on both clusters. That is remembered as long as the client lives, so a registry's outage does not matter.
  * HELD       Its records wait, and the source is asked again after HELD_US.
- * SUSPECT    It has a schema here, and nothing suggests that this schema came from the source. It is held until it is confirmed.
+ * SUSPECT    It has a schema here, and the source may have given it to another. It is held until the source confirms it. For the topic's
+ *            own subject, or a key that may be a number, the user can accept it instead, by ending the link's reservation.
  * A MISS     The source has no schema for it. Binary data can look like a new id in every record. So after MISSES_MAX misses in a row, the
  *            topic's ids are ignored for a while unless they are plausible. That time grows unless the topic has a subject.
  * PLAUSIBLE  It is in a header, or in a block of ids that either registry uses or will use next.
@@ -47,6 +48,11 @@ enum {
     LOG_INTERVAL_US = 60 * US_PER_S,
 };
 
+#define UNCONFIRMED_FORMAT                                                                         \
+    "Schema id %d may mean another schema here, and the source cannot confirm it. Check "          \
+    "--source-registry. If the schemas are right, or the key is a number: " SCHEMA_RELEASE_COMMAND \
+    "%.20s"
+
 /* The keys or the values of one topic. */
 struct subject_state {
     struct map_link link;
@@ -68,6 +74,7 @@ struct found_id {
     bool is_unique; /* no two clusters give out this id */
     bool is_listed; /* the id is listed as missing or conflicting */
     bool is_suspect;
+    bool may_be_accepted; /* by the user, if it is suspect */
 };
 
 struct mirror_schemas {
@@ -83,6 +90,7 @@ struct mirror_schemas {
     struct found_id id;
     uint64_t began_us;
     bool gives_up, has_url;
+    struct schema_name_room holder; /* of the link's reservation */
 };
 
 /* The search for ids in one batch. */
@@ -228,6 +236,8 @@ static void hold(struct mirror_schemas *s, enum schema_copy_result result, const
                        "cluster without that schema. If the mirror's consumers use the source's "
                        "registry, alter the link with --skip schemas.",
                        s->id.field.id);
+    } else if (result == SCHEMA_UNKNOWN && s->id.may_be_accepted) {
+        (void)snprintf(text, HELD_REASON_BYTES, UNCONFIRMED_FORMAT, s->id.field.id, s->holder.at);
     } else if (result == SCHEMA_UNANSWERED) {
         (void)snprintf(
             text, HELD_REASON_BYTES,
@@ -286,12 +296,14 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     }
 }
 
-static void start_copy(const struct mirror_fetcher *f, const struct found_id *id, bool has_url)
+static void start_copy(const struct mirror_fetcher *f, const struct found_id *id,
+                       const struct link_record *link)
 {
     struct mirror_schemas *s = f->client->schemas;
 
     s->id = *id;
-    s->has_url = has_url;
+    s->has_url = link->registry_url.len > 0;
+    (void)schema_holder_of_link(&s->holder, link);
     s->asked_at = f->client->mirrors->responses;
     s->began_us = s->core->now_us;
     s->gives_up = s->core->now_us < s->suspended_until_us;
@@ -354,9 +366,11 @@ static struct found_id look_up(const struct scan *scan, bool is_key, const struc
     id.is_own = id.resolves && is_registered(c, id.subject->name, field);
     id.is_listed =
         missing_schema_is_listed(image_schemas(c->image), bytes_of(id.subject->name), field);
-    const bool is_explained = id.is_own || may_be_number;
+    id.may_be_accepted = id.is_own || may_be_number;
+    const bool is_accepted = id.may_be_accepted && schema_reservation_of_link(
+                                                       c->image, scan->link) == SCHEMA_IDS_RELEASED;
 
-    id.is_suspect = id.resolves && !id.is_unique && (!is_explained || id.is_listed);
+    id.is_suspect = id.resolves && !id.is_unique && (!is_accepted || id.is_listed);
     return id;
 }
 
@@ -399,6 +413,10 @@ static enum err check_id(struct scan *scan, struct found_id id)
         return OK;
     }
     if (!has_url && s->source.kind == SOURCE_OTHER) {
+        if (id.is_suspect && id.may_be_accepted && !id.is_listed) {
+            (void)schema_holder_of_link(&s->holder, scan->link);
+            return fail(ERR_USAGE, UNCONFIRMED_FORMAT, id.field.id, s->holder.at);
+        }
         return !id.is_suspect
                    ? pass_unknown(scan, subject, id.hash)
                    : fail(ERR_USAGE,
@@ -436,7 +454,7 @@ static enum err check_id(struct scan *scan, struct found_id id)
         source_ids_list(&s->source, m->fetcher);
     } else {
         scan->makes_progress = s->failing_us == 0 && id.hash != subject->held_hash;
-        start_copy(m->fetcher, &id, has_url);
+        start_copy(m->fetcher, &id, scan->link);
     }
     return ERR_LIMIT;
 }

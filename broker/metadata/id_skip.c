@@ -6,6 +6,7 @@
 
 #include "broker/core/node.h"
 #include "broker/image/schema_ids.h"
+#include "broker/image/schema_missing.h"
 #include "broker/image/schema_reservation.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/producer_id_floor.h"
@@ -28,12 +29,27 @@ static struct schema_change mark(struct schema_name_room *room, const char *pref
         .setting = {SCHEMA_SETTING_CONFIG, schema_reservation_scope(room, prefix, holder), value}};
 }
 
-/* The holder for schemas that this cluster has lost. A linked cluster gets its low ids from the source, which may supply them again. */
+/* The holder for schemas that this cluster has lost. If all topics mirror one source, that source may supply them again. Any other
+ * topic may have records whose schemas came from a lost import. */
 static struct bytes holder_of_lost(struct schema_name_room *room, const struct image *image)
 {
-    return image_record_count(image, RECORDS_LINK) > 0
-               ? schema_holder_of_link(room, image_record_at(image, RECORDS_LINK, 0))
-               : SCHEMA_HOLDER_SELF;
+    const struct link_record *first = NULL;
+
+    for (int32_t i = 0; i < image_topic_count(image); i++) {
+        const struct image_topic *topic = image_topic_at(image, i);
+        const struct mirror_record *mirror = image_mirror(image, topic->id);
+        const struct link_record *link =
+            mirror_is_writable(mirror) ? NULL : image_link_by_id(image, mirror->link_id);
+
+        if (topic->internal) {
+            continue;
+        }
+        first = first == NULL ? link : first;
+        if (link == NULL || !schema_links_share_registry(first, link)) {
+            return SCHEMA_HOLDER_SELF;
+        }
+    }
+    return first == NULL ? SCHEMA_HOLDER_SELF : schema_holder_of_link(room, first);
 }
 
 static void put_mark(struct metadata *m, const char *prefix, struct bytes holder,

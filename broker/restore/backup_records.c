@@ -6,6 +6,7 @@
 
 #include "broker/image/config_view.h"
 #include "broker/image/image_records.h"
+#include "broker/image/schema_deleted.h"
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_missing.h"
 #include "broker/image/schema_reservation.h"
@@ -237,6 +238,9 @@ enum err backup_record_check_id(const struct image *image, struct bytes cluster,
     if (r->type == &schema_record_message) {
         const struct schema_record *x = r->record;
 
+        TRY(schema_deleted_check(
+            image_schemas(image),
+            &(struct stored_schema){.context = x->context, .id = x->id, .guid = x->guid}));
         version.id = bytes_equal(x->context, SCHEMA_DEFAULT_CONTEXT) ? x->id : 0;
     } else if (r->type == &subject_version_record_message) {
         const struct subject_version_record *x = r->record;

@@ -3,6 +3,7 @@
 import http.server
 import json
 import pathlib
+import re
 import tempfile
 import threading
 import time
@@ -54,6 +55,21 @@ def a_local_id_that_the_named_registry_lacks_holds_its_records():
         weir(source.at, "produce", "pay", stdin=add(target, "stock-value", "items").to_bytes(5, "big") + b"\2\n")
         weir(target.at, "link", "create", "dr", "--source", source.at, "--source-registry", source.registry_url)
         says(target, "id 1 may mean another schema here", "link", "status", "dr")
+
+
+def an_unconfirmed_id_of_the_topics_own_subject_waits_for_the_user():
+    with with_registry(Node()) as source:
+        weir(source.at, "topic", "create", "pay", "-p", "1")
+        weir(source.at, "produce", "pay", stdin=b"\0\0\0\0\1\2\n")
+        for options in (), ("--source-registry", source.registry_url):
+            with Node(FAST) as target:
+                add(target, "pay-value", "items")
+                weir(target.at, "link", "create", "dr", "--source", source.at, *options)
+                advice = until(lambda: re.search(r"cannot confirm.*?: weir ([\w /-]+)",
+                                                 attempt(target.at, "link", "status", "dr", "-o", "json").stdout), "the hold")
+                assert weir(target.at, "consume", "pay", "-e")[0] == ""
+                weir(target.at, *advice[1].split())
+                says(target, '{"items":1}', "consume", "pay", "-e", "--decode")
 
 
 def the_named_registry_is_read_and_not_the_built_in_one():
@@ -199,6 +215,7 @@ if __name__ == "__main__":
     tests = Tests()
     tests.test(an_id_that_means_another_schema_holds_its_records)
     tests.test(a_local_id_that_the_named_registry_lacks_holds_its_records)
+    tests.test(an_unconfirmed_id_of_the_topics_own_subject_waits_for_the_user)
     tests.test(the_named_registry_is_read_and_not_the_built_in_one)
     tests.test(a_schema_that_the_link_may_not_read_is_reported_and_copied_later)
     tests.test(many_schemas_of_a_slow_registry_are_copied_without_pauses)

@@ -101,6 +101,8 @@ def a_conflict_holds_up_a_promotion_until_it_is_removed(source, target):
     assert status(target)["state"] != "ended"
     ours.ok("DELETE", "/subjects/ours")
     ours.ok("DELETE", "/subjects/ours?permanent=true")
+    until(lambda: "weir-released-ids/deleted" in schema_step(status(target))["failure"], "the refusal of the deleted id")
+    ours.ok("PUT", "/config/weir-released-ids%2Fdeleted", {"compatibility": "NONE"})
     until(lambda: status(target)["state"] == "ended", "the promotion")
     assert set(contents(target)) >= set(contents(source))
 

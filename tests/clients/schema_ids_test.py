@@ -2,6 +2,7 @@
 """After a restore or a rebuild of the quorum, no schema gets an id that the lost history has assigned."""
 import contextlib
 import json
+import os
 import pathlib
 import re
 import signal
@@ -76,6 +77,9 @@ def a_restore_is_refused_if_an_id_means_another_schema():
             for how in ("orders",), ("orders", "--skip", "acls"), ("--all",), ("--all", "--dry-run"):
                 assert "wrong schema" in weir(new.at, "remote", "restore", *how, "--force", expect=REFUSED)[1]
             assert rows(new.at, "topic", "list") == []
+            weir(new.at, "schema", "delete", "stock-value", "--permanent", "--yes")
+            assert "deleted schema" in weir(new.at, "remote", "restore", "--all", "--force", expect=REFUSED)[1]
+            add(new.at, "stock-value", record("Stock"))
             weir(new.at, "remote", "restore", "orders", "--force", "--accept-schema-conflicts")
 
 
@@ -188,6 +192,29 @@ def a_rebuilt_quorum_leaves_the_old_range():
         assert "Next" in retry(nodes.at(3), "schema", "get", "orders-value")
 
 
+def a_rebuilt_quorum_trusts_its_link_only_if_all_topics_are_mirrors():
+    for has_own_topic in False, True:
+        with Nodes() as nodes, Node() as source:
+            listed_cluster(nodes)
+            at = nodes.at(3)
+            weir(source.at, "topic", "create", "orders", "-p", "1")
+            retry(at, "link", "create", "dr", "--source", source.at, "--if-not-exists")
+            retry(at, "topic", "describe", "orders")
+            if has_own_topic:
+                weir(at, "topic", "create", "own", "-p", "1")
+                retry(at, "topic", "describe", "own")
+            for number in 3, 2, 1:
+                nodes[number].end(signal.SIGKILL)
+            recover(nodes, 3, "--yes")
+            for number in 3, 2, 1:
+                nodes[number].begin().wait()
+            weir(source.at, "produce", "orders", "--value-schema", str(add(source.at, "orders-value", record("Order"))), '{"f":1}')
+            until(lambda: attempt(at, "consume", "orders", "-e").stdout, "the record")
+            assert (rows(at, "schema", "list") == []) == has_own_topic
+            weir(at, "schema", "config", "--compatibility", "none", "weir-released-ids/this-cluster")
+            retry(at, "schema", "get", "orders-value")
+
+
 def an_import_needs_force_for_an_id_that_records_use():
     with Node() as node:
         weir(node.at, "topic", "create", "orders", "-p", "1")
@@ -213,5 +240,7 @@ if __name__ == "__main__":
     tests.test(ids_are_reserved_before_a_topic_is_restored)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
+    if os.environ.get("WEIR_DEPTH") in ("ci", "thorough"):
+        tests.test(a_rebuilt_quorum_trusts_its_link_only_if_all_topics_are_mirrors)
     tests.test(an_import_needs_force_for_an_id_that_records_use)
     tests.end()

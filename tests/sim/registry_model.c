@@ -26,7 +26,17 @@ enum {
 
 enum field_type { ABSENT, INT, STRING, FIELD_TYPES };
 
-enum step { REST, REGISTER, SOFT_DELETE, HARD_DELETE, IMPORT_MODE, IMPORT, GET_BY_ID, LOOK_UP };
+enum step {
+    REST,
+    REGISTER,
+    SOFT_DELETE,
+    HARD_DELETE,
+    REUSE_ID,
+    IMPORT_MODE,
+    IMPORT,
+    GET_BY_ID,
+    LOOK_UP
+};
 
 struct entry {
     struct bytes subject, text;
@@ -164,6 +174,9 @@ static struct registry_request_request request_of(const struct registry_model *m
         rq.method = BYTES("DELETE");
         rq.target = arena_format(m->arena, "%.*s%s", BYTES_ARG(subject),
                                  step == HARD_DELETE ? "?permanent=true" : "");
+    } else if (step == REUSE_ID) {
+        rq.target = arena_format(m->arena, "%.*s/versions?weirImport=true", BYTES_ARG(subject));
+        rq.body = arena_format(m->arena, "{\"schema\":\"\\\"int\\\"\",\"id\":%d}", e->id);
     } else if (step == IMPORT_MODE) {
         rq.method = BYTES("PUT");
         rq.target = arena_format(m->arena, "/mode/%.*s", BYTES_ARG(e->subject));
@@ -207,6 +220,7 @@ static enum step succeeded(const struct client *c, struct bytes body)
 {
     struct entry *e = c->entry;
 
+    SCENARIO_CHECK(c->step != REUSE_ID, "the deleted id %d got another schema", e->id);
     switch (c->step) {
     case REGISTER:
     case IMPORT:
@@ -215,6 +229,8 @@ static enum step succeeded(const struct client *c, struct bytes body)
         return e->is_temporary ? SOFT_DELETE : below(c->model, 2) == 0 ? GET_BY_ID : LOOK_UP;
     case SOFT_DELETE:
         return HARD_DELETE;
+    case HARD_DELETE:
+        return schema_id_is_from_range(e->id) ? REST : REUSE_ID;
     case IMPORT_MODE:
         e->wanted_id = ++c->model->imports * IMPORT_ID_STEP;
         return IMPORT;
@@ -227,7 +243,7 @@ static enum step succeeded(const struct client *c, struct bytes body)
                        BYTES_ARG(body));
         return REST;
     case REST:
-    case HARD_DELETE:
+    case REUSE_ID:
         break;
     }
     return REST;
@@ -239,6 +255,7 @@ static bool is_allowed_refusal(const struct client *c, const struct registry_req
 
     return rs->status >= 500 || (rs->status == 404 && is_read && c->entry->may_be_gone) ||
            (rs->status == 409 && c->step == REGISTER && c->entry->shared >= 0) ||
+           (rs->status == 422 && c->step == REUSE_ID) ||
            (rs->status == 422 && !c->registry_existed); /* the feature level may be too low */
 }
 

@@ -128,6 +128,7 @@ TEST(link_schemas_hold_records_until_their_id_is_free)
         await_hold(t, rows[i].message);
         (void)rest(t, "DELETE", TEXT(t, "/subjects/%s", rows[i].here), "");
         (void)rest(t, "DELETE", TEXT(t, "/subjects/%s?permanent=true", rows[i].here), "");
+        (void)rest(t, "PUT", "/config/weir-released-ids%2Fdeleted", "{}");
         AWAIT(t, mirror_end(t, "jobs") == 1 && missing_count(t) == 0);
         CHECK(!resolves(t, 1, "long"));
         link_stage_free(&s);
@@ -350,6 +351,8 @@ TEST(link_schemas_hold_an_id_that_cannot_be_compared)
     (void)produce_id(&s.source, 1);
     await_hold(&s.target, "may mean another");
     trio_up(&s.source, 0);
+    await_hold(&s.target, "cannot confirm");
+    CHECK_EQ(add(&s.source, "jobs-value", SCHEMA("~long~")), 1);
     AWAIT(&s.target, mirror_end(&s.target, "jobs") == 1);
     link_stage_free(&s);
 }
@@ -406,6 +409,9 @@ TEST(link_schemas_of_records_that_were_copied_unchecked_are_compared)
     CHECK_EQ(missing_count(t), 1);
     (void)rest(t, "DELETE", "/subjects/stock-value", "");
     (void)rest(t, "DELETE", "/subjects/stock-value?permanent=true", "");
+    AWAIT(t, step_says(t, "weir-released-ids/deleted"));
+    CHECK(resolves(t, 62, "not found"));
+    (void)rest(t, "PUT", "/config/weir-released-ids%2Fdeleted", "{}");
     AWAIT(t, resolves(t, 62, "int") && !step_says(t, " "));
     link_stage_free(&s);
 }
@@ -433,6 +439,7 @@ TEST(link_schemas_of_unchecked_records_are_compared_under_record_names_too)
     trio_up(&s.source, 0);
     (void)rest(t, "DELETE", "/subjects/stock-value", "");
     (void)rest(t, "DELETE", "/subjects/stock-value?permanent=true", "");
+    (void)rest(t, "PUT", "/config/weir-released-ids%2Fdeleted", "{}");
     AWAIT(t, resolves(t, 1, "int") && !step_says(t, " "));
     link_stage_free(&s);
 }
@@ -649,5 +656,18 @@ TEST(link_schemas_are_reserved_for_a_link_that_an_older_release_may_have_run)
     AWAIT(t, step_warns(t));
     delete_link(t);
     CHECK(!copy_from_other_source(t, "stock-value"));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_hold_a_key_that_is_a_number_or_has_a_local_id)
+{
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, NULL);
+    CHECK_EQ(add(&s.target, "stock-value", SCHEMA("~long~")), 1);
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    (void)produce(&s.source, (struct batch_builder_record){.key = BYTES("\0\0\0\0\1abc")},
+                  CODEC_NONE);
+    await_hold(&s.target, "weir-released-ids/source-");
     link_stage_free(&s);
 }

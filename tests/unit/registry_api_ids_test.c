@@ -150,3 +150,58 @@ TEST(registry_renumbers_a_version_and_keeps_what_its_id_means)
     GIVES(f, "POST /subjects/own", SCHEMA("~string~"), "'version':2");
     fixture_free(f);
 }
+
+static void purge(struct fixture *f, int number)
+{
+    DOES(f, TEXT(f, "DELETE /subjects/s%d", number), "");
+    DOES(f, TEXT(f, "DELETE /subjects/s%d?permanent=true", number), "");
+}
+
+TEST(registry_ids_that_were_deleted_take_only_their_own_schema)
+{
+    struct fixture *f = registry_new(arena, 7);
+
+    CHECK_EQ(add(f, "", 1), 1);
+    purge(f, 1);
+    FAILS(f, COPY("s2"), numbered(f, 2, 1), 42205, "deleted schema");
+    DOES(f, COPY(":.other:s2"), numbered(f, 2, 1));
+    import(f, 1, 1);
+    purge(f, 1);
+    DOES(f, "PUT /config/weir-released-ids%2Fdeleted", "{}");
+    import(f, 2, 1);
+    DOES(f, "DELETE /subjects/s2", "");
+    DOES(f, "PUT /mode/s2", "{'mode':'IMPORT'}");
+    FAILS(f, "POST /subjects/s2/versions", numbered(f, 3, 1), 42205, "deleted schema");
+    DOES(f, "POST /subjects/s2/versions?weirSupplyMissing=true", numbered(f, 3, 1));
+    fixture_free(f);
+}
+
+TEST(registry_ids_that_an_older_release_deleted_are_told_from_skipped_ones)
+{
+    const struct schema_change old = {SCHEMA_CONTEXT_PUT,
+                                      .context = {.name = SCHEMA_DEFAULT_CONTEXT, .highest_id = 3}};
+    struct fixture *f = registry_new(arena, 7);
+
+    CHECK(schema_store_apply(&f->store, &old));
+    FAILS(f, COPY("s3"), numbered(f, 3, 3), 42205, "deleted schema");
+    DOES(f, "POST /weir/import", "{'highestId':20}");
+    CHECK(schema_id_is_from_range(add(f, "", 1)));
+    import(f, 9, 9);
+    import(f, 4, 4);
+    FAILS(f, COPY("s3"), numbered(f, 3, 3), 42205, "deleted schema");
+    fixture_free(f);
+}
+
+TEST(registry_ids_stay_protected_after_more_deletions_than_are_remembered)
+{
+    enum { DELETIONS = 4200 };
+    struct fixture *f = registry_new(arena, 7);
+
+    for (int i = 1; i <= DELETIONS; i++) {
+        import(f, i, i);
+        purge(f, i);
+    }
+    CHECK(schema_store_setting_count(f->store) < DELETIONS);
+    FAILS(f, COPY("s1"), numbered(f, 1, DELETIONS), 42205, "deleted schema");
+    fixture_free(f);
+}

@@ -220,7 +220,8 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
             "schemas\n"
             "  import into an empty registry, or first remove the subjects here with 'weir schema "
             "delete SUBJECT "
-            "--permanent'; records that were written with them would then be decoded with the "
+            "--permanent' and add --force; records that were written with them would then be "
+            "decoded with the "
             "imported schemas");
     } else if (e != OK) {
         exit = env_linux_stop_asked() ? CLI_INTERRUPTED : registry_fail_err(r, e);

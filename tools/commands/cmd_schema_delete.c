@@ -52,9 +52,8 @@ static int confirm_and_delete(struct cli *c, struct registry_client *r,
             ? arena_format(c->arena, "version %d of %.*s", wanted->version, BYTES_ARG(subject))
             : arena_format(c->arena, "%.*s with its %d version%s", BYTES_ARG(subject), count,
                            count == 1 ? "" : "s");
-    const char *how = is_permanent ? " permanently, so that its records can no longer be decoded, "
-                                     "or are decoded wrongly if an import or a link reuses its ids"
-                                   : "";
+    const char *how =
+        is_permanent ? " permanently, so that its records can no longer be decoded" : "";
     struct bytes question = arena_format(c->arena, "Delete %.*s%s", BYTES_ARG(what), how);
 
     CLI_TRY(cli_confirm(c, cli_cstr(c->arena, question)));

@@ -6,10 +6,12 @@
 #include "broker/registry/api/delete.h"
 
 #include "base/sort.h"
+#include "broker/registry/api/ids.h"
 #include "broker/registry/api/mode.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/subject.h"
+#include "protocol/registry/client/copy_plan.h"
 
 /* The order of schema_store_version_at(), and of schema_store_use_at() within one schema. */
 static int compare(struct stored_version a, struct stored_version b)
@@ -65,7 +67,9 @@ bool rest_remove_versions(struct rest_call *x, struct schema_range versions)
             return false;
         }
     }
-    return true;
+    /* No record uses a placeholder, and the real schema of its id may still arrive. */
+    return bytes_equal(rest_subject_name(x->subject), BYTES(COPY_PLACEHOLDER_SUBJECT)) ||
+           rest_retire_ids(x);
 }
 
 static bool hide_versions(struct rest_call *x, struct schema_range versions)

@@ -5,12 +5,65 @@
  */
 #include "broker/registry/api/ids.h"
 
+#include "broker/image/schema_deleted.h"
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_missing.h"
 #include "broker/image/schema_reservation.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/subject.h"
+
+enum { TOMBSTONES_MAX = 4096 }; /* about 0.5 MB, which no deletion frees */
+
+static bool put_mark(struct rest_call *x, struct schema_deleted_mark mark)
+{
+    const struct bytes value = rest_keep(x, bytes_of(mark.value));
+
+    return value.at == NULL
+               ? rest_out_of_memory(x)
+               : rest_change_setting(x, SCHEMA_SETTING_CONFIG, bytes_of(mark.scope), value);
+}
+
+/* Call it before the context skips ids, so that those do not count as deleted. */
+static bool store_deleted_bound(struct rest_call *x, struct bytes context)
+{
+    return put_mark(x, schema_deleted_bound(x->store, context, 0));
+}
+
+bool rest_retire_ids(struct rest_call *x)
+{
+    const struct schema_range marks =
+        schema_missing_entries(x->store, BYTES(SCHEMA_DELETED_PREFIX));
+    const int32_t change_count = x->response->change_count;
+    int32_t room = TOMBSTONES_MAX - (marks.end - marks.first);
+    struct stored_schema s;
+    struct bytes bounded = BYTES_NULL; /* the last context whose bound was raised */
+    bool has_retired = false;
+
+    for (int32_t i = 0; i < change_count; i++) {
+        const struct schema_change change = x->response->changes[i];
+
+        /* No other registry assigns an id of a range. */
+        if (change.kind != SCHEMA_REMOVE || schema_id_is_from_range(change.schema.id) ||
+            !schema_store_schema(x->store, change.schema.context, change.schema.id, &s)) {
+            continue;
+        }
+        has_retired = true;
+        if (room-- > 0) {
+            if (!put_mark(x, schema_deleted_tombstone(&s))) {
+                return false;
+            }
+        } else if (!bytes_equal(s.context, bounded)) {
+            bounded = s.context;
+            if (!put_mark(x, schema_deleted_bound(x->store, bounded,
+                                                  schema_store_highest_id(x->store, bounded)))) {
+                return false;
+            }
+        }
+    }
+    return !has_retired ||
+           rest_change_setting(x, SCHEMA_SETTING_CONFIG, BYTES(SCHEMA_DELETED_RELEASE), BYTES_NULL);
+}
 
 static bool assign_from_range(struct rest_call *x, struct bytes context, int32_t *out)
 {
@@ -23,7 +76,7 @@ static bool assign_from_range(struct rest_call *x, struct bytes context, int32_t
     const struct stored_context reserved = {.name = rest_keep(x, context),
                                             .highest_id = schema_ids_range_end(*out)};
 
-    return rest_change(x, schema_ids_assign(*out)) &&
+    return store_deleted_bound(x, context) && rest_change(x, schema_ids_assign(*out)) &&
            (schema_store_highest_id(x->store, context) >= reserved.highest_id ||
             rest_change(x, (struct schema_change){SCHEMA_CONTEXT_PUT, .context = reserved}));
 }
@@ -55,17 +108,23 @@ static const struct link_record *writing_link(const struct rest_call *x)
                : NULL;
 }
 
-bool rest_accept_id(struct rest_call *x, int32_t id)
+bool rest_accept_id(struct rest_call *x, const struct stored_schema *schema)
 {
+    const int32_t id = schema->id;
     const struct stored_version version = {.subject = x->subject, .id = id};
     const struct schema_supplier from = {.link = writing_link(x)};
     struct schema_change change;
 
     if (!rest_target_flag(&x->target, "weirSupplyMissing") &&
         (schema_missing_check_id(x->request->image, x->store, from.link, version) != OK ||
-         schema_reservation_check(x->request->image, x->store, from, version) != OK)) {
-        return rest_refuse(x, REST_NOT_PERMITTED, "The id is reserved, because %s%s", err_reason(),
-                           x->request->is_copied ? "" : " (or add weirSupplyMissing=true)");
+         schema_reservation_check(x->request->image, x->store, from, version) != OK ||
+         schema_deleted_check(x->store, schema) != OK)) {
+        return rest_refuse(
+            x, REST_NOT_PERMITTED, "The id is reserved, because %s%s", err_reason(),
+            x->request->is_copied ? "" : " (or import with --force or weirSupplyMissing=true)");
+    }
+    if (!store_deleted_bound(x, schema->context)) {
+        return false;
     }
     /* An id from the rest of this cluster's range shows that another registry uses the range too. */
     return !schema_ids_is_upcoming(x->store, id) || !schema_ids_leave_range(x->store, &change) ||
@@ -164,7 +223,7 @@ bool rest_begin_import(struct rest_call *x)
     reserved.context.name = rest_keep(x, schema_subject_context(scope));
     if (reserved.context.highest_id > schema_store_highest_id(x->store, reserved.context.name) &&
         (!rest_check_scope(x, scope) || !rest_has_room(x, scope.len) ||
-         !rest_change(x, reserved))) {
+         !store_deleted_bound(x, reserved.context.name) || !rest_change(x, reserved))) {
         return false;
     }
     if (schema_ids_require_range(x->store, &range) && !rest_change(x, range)) {

@@ -213,7 +213,7 @@ static bool choose_id(struct rest_call *x, struct rest_candidate *c)
 {
     struct stored_schema *s = &c->schema, existing;
     const bool has_id = s->id != REST_NO_ID
-                            ? rest_accept_id(x, s->id)
+                            ? rest_accept_id(x, s)
                             : rest_find_id(x, c, &s->id) || rest_assign_id(x, s->context, &s->id);
 
     if (!has_id) {
