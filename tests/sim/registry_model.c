@@ -45,6 +45,7 @@ struct entry {
     bool is_temporary;
     bool may_be_gone;  /* the schema's deletion has begun */
     bool follows_link; /* the cluster had a link before the schema was registered */
+    bool is_forced;    /* its import overrides the reservation of a link */
     int32_t wanted_id;
     int32_t id; /* 0 until acknowledged */
 };
@@ -168,7 +169,8 @@ static struct registry_request_request request_of(const struct registry_model *m
     const struct bytes subject = arena_format(m->arena, "/subjects/%.*s", BYTES_ARG(e->subject));
 
     if (step == REGISTER || step == IMPORT) {
-        rq.target = arena_format(m->arena, "%.*s/versions", BYTES_ARG(subject));
+        rq.target = arena_format(m->arena, "%.*s/versions%s", BYTES_ARG(subject),
+                                 e->is_forced ? "?weirSupplyMissing=true" : "");
         rq.body = body_of(m, e, step == IMPORT);
     } else if (step == SOFT_DELETE || step == HARD_DELETE) {
         rq.method = BYTES("DELETE");
@@ -268,6 +270,13 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     SCENARIO_CHECK(message_read(&r, c->model->arena, &registry_request_response_message,
                                 asked->version, &rs) == OK,
                    "a registry response does not parse");
+    /* A link may reserve the free ids. No record uses this one, so the override is right, and must work. */
+    if (c->step == IMPORT && !c->entry->is_forced && rs.status == 422 &&
+        number_after(rs.body, "weir-released-ids/source") >= 0) {
+        c->entry->is_forced = true;
+        go_to(c, IMPORT);
+        return;
+    }
     SCENARIO_CHECK(rs.status == 200 || is_allowed_refusal(c, &rs),
                    "broker %d answers step %d for %.*s (id %d) with %.*s",
                    kafka_link_broker(&c->link), c->step, BYTES_ARG(c->entry->subject), c->entry->id,
