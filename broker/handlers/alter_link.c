@@ -89,7 +89,8 @@ static void decide_alter_link(struct metadata *m, struct link_change *c)
         return;
     }
     metadata_store_old_reservations(m);
-    if (schema_link_skips_schemas(old) && !schema_link_skips_schemas(&link)) {
+    if (schema_link_skips_schemas(old) && !schema_link_skips_schemas(&link) &&
+        schema_link_has_begun(metadata_draft(m), old)) {
         metadata_reserve_schema_ids(m, schema_holder_of_link(&(struct schema_name_room){0}, &link));
     }
     metadata_put_record(m, &link_record_message, &link);

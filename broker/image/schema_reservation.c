@@ -34,6 +34,19 @@ static bool has_mark(const struct schema_store *s, const char *prefix, struct by
                .at != NULL;
 }
 
+bool schema_link_has_begun(const struct image *image, const struct link_record *link)
+{
+    bool has_begun = link->source_cluster_id.len > 0;
+
+    /* A source may report no cluster id. */
+    for (int32_t i = 0; !has_begun && i < image_record_count(image, RECORDS_MIRROR); i++) {
+        const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, i);
+
+        has_begun = uuid_equal(mirror->link_id, link->link_id);
+    }
+    return has_begun;
+}
+
 bool schema_link_is_unchecked(const struct link_record *link)
 {
     return !schema_link_skips_schemas(link) && (link->registry_url.len == 0 || link->ended);

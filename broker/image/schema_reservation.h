@@ -31,6 +31,8 @@ struct bytes schema_holder_of_link(struct schema_name_room *room, const struct l
 struct bytes schema_reservation_scope(struct schema_name_room *room, const char *prefix,
                                       struct bytes holder);
 
+/* False until the link has reached its source. Before that it has copied nothing, and its holder is not known. */
+bool schema_link_has_begun(const struct image *image, const struct link_record *link);
 /* Could an older release have copied this link's records, and left out their schemas for good? */
 bool schema_link_is_unchecked(const struct link_record *link);
 

@@ -80,7 +80,7 @@ void metadata_store_old_reservations(struct metadata *m)
     for (int32_t i = 0; i < image_record_count(image, RECORDS_LINK); i++) {
         const struct link_record *link = image_record_at(image, RECORDS_LINK, i);
 
-        if (schema_link_is_unchecked(link)) {
+        if (schema_link_is_unchecked(link) && schema_link_has_begun(image, link)) {
             put_mark(m, SCHEMA_RESERVED_PREFIX, schema_holder_of_link(&room, link),
                      SCHEMA_MARK_CONFIG);
         }

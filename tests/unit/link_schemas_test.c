@@ -671,3 +671,25 @@ TEST(link_schemas_hold_a_key_that_is_a_number_or_has_a_local_id)
     await_hold(&s.target, "weir-released-ids/source-");
     link_stage_free(&s);
 }
+
+TEST(link_schemas_are_not_reserved_for_a_source_that_was_never_reached)
+{
+    struct create_link_request link = link_request(BYTES("10.0.0.1:1"));
+    struct alter_link_request alteration = link_alteration();
+    struct bytes step = BYTES("schemas");
+
+    alteration.bootstrap_servers = SOURCE_ADDRESS;
+    alteration.skipped_steps = (struct string_array){&step, 0};
+    for (int32_t skips = 0; skips < 2; skips++) {
+        struct link_stage s;
+
+        link_stage_start(&s, arena, 1, PAIRS("weir.feature.level.max", "4"));
+        stage_create(&s.source, JOBS, NULL);
+        link.skipped_steps = (struct string_array){&step, skips};
+        CHECK_EQ(link_create(&s.target, NULL, link).error_code, KAFKA_NONE);
+        CHECK_EQ(link_alter(&s.target, NULL, alteration), KAFKA_NONE);
+        copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~int~")));
+        CHECK(resolves(&s.target, 1, "int"));
+        link_stage_free(&s);
+    }
+}
