@@ -108,7 +108,7 @@ bool journal_wants(struct journal_member *m, size_t payload)
     if (need > m->credit && (m->refused_bytes == 0 || need < m->refused_bytes)) {
         (void)journal_lock(m);
         m->refused_bytes = borrow_fairly(m, need) ? m->refused_bytes : need;
-        journal_unlock(m);
+        journal_unlock_same_files(m);
     }
     return need <= m->credit;
 }
@@ -138,7 +138,7 @@ enum err journal_add(struct journal_member *m, const struct journal_entry *entry
         bool has_room = borrow(m, need, entry->kind == JOURNAL_SYNCED ? 0 : journal_kept_bytes(f));
 
         m->shared->refused |= has_room ? 0 : m->bit;
-        journal_unlock(m);
+        journal_unlock_same_files(m);
         if (!has_room) {
             return ERR_LIMIT;
         }

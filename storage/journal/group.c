@@ -213,7 +213,7 @@ bool journal_hand_in(struct journal_member *m, struct journal_offer offer)
     if (j->member_count > 1) {
         gather_arrive(&j->gather, m->bit, now_us(j));
     }
-    journal_unlock(m);
+    journal_unlock_same_files(m);
     return has_part;
 }
 
@@ -314,7 +314,11 @@ struct journal_write *journal_group_begin(struct journal_member *m)
     }
     (void)journal_lock(m);
     const bool begun = is_due(j, group_due_us(j)) && try_begin(m);
-    journal_unlock(m);
+    if (begun && j->files.write.header == NULL) {
+        journal_unlock_same_files(m);
+    } else {
+        journal_unlock(m);
+    }
     return begun ? &j->files.write : NULL;
 }
 
@@ -336,7 +340,7 @@ void journal_group_written(struct journal_member *m)
         shared_journal_first(j, rest)->news.is_written = true;
     }
     wake(j, told);
-    journal_unlock(m);
+    journal_unlock_same_files(m);
 }
 
 static enum err end_group(struct shared_journal *j, const char *cause)
@@ -372,6 +376,10 @@ void journal_group_end(struct journal_member *m, const char *cause)
     (void)journal_lock(m);
     const enum err e = is_writing(m) ? end_group(j, cause) : OK;
     const uint32_t errors = j->error_count;
+    if (e == OK && j->files.write.header == NULL) {
+        journal_unlock_same_files(m);
+        return;
+    }
     journal_unlock(m);
     if (is_io_error(e) && errors < JOURNAL_ERRORS_MAX) {
         log_error("a journal write or fsync failed; continuing in another journal file",

@@ -272,7 +272,7 @@ enum err journal_begin(struct journal *j, size_t len, const char *makes_way)
     ASSERT(j->position % JOURNAL_BLOCK_BYTES == 0 && j->position >= j->current->durable);
     j->write = (struct journal_write){.env = j->env,
                                       .file = j->current->file,
-                                      .create = j->current->file < 0,
+                                      .create = j->current->file < 0 ? &j->paths : NULL,
                                       .header = fresh ? j->header : NULL,
                                       .reserve = j->current->bytes,
                                       .reserve_least = bytes_of_small(j, need),
@@ -284,11 +284,11 @@ enum err journal_begin(struct journal *j, size_t len, const char *makes_way)
                                       .len = need,
                                       .ahead = ahead_of(j->current, j->position + need, need),
                                       .position = j->position};
-    if (j->write.create) {
-        (void)snprintf(j->write.dir, sizeof(j->write.dir), "%s", j->dir);
-        (void)snprintf(j->write.makes_way, sizeof(j->write.makes_way), "%s",
+    if (j->write.create != NULL) {
+        (void)snprintf(j->paths.dir, sizeof(j->paths.dir), "%s", j->dir);
+        (void)snprintf(j->paths.makes_way, sizeof(j->paths.makes_way), "%s",
                        makes_way == NULL ? "" : makes_way);
-        journal_path(j, j->current->number, j->write.path);
+        journal_path(j, j->current->number, j->paths.path);
     }
     j->position += need;
     j->current->written = MAX(j->current->written, j->position + j->write.ahead);
@@ -299,14 +299,14 @@ enum err journal_begin(struct journal *j, size_t len, const char *makes_way)
 /* A file that cannot be made whole is not left behind: its space may be what is missing. */
 static enum err create(struct journal_write *w)
 {
-    TRY(env_open(w->env, w->path,
+    TRY(env_open(w->env, w->create->path,
                  ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE | ENV_OPEN_DIRECT,
                  &w->file));
     enum err e = env_allocate(w->env, w->file, 0, w->reserve);
     if (e != OK) {
         (void)env_close(w->env, w->file);
         w->file = -1;
-        (void)env_unlink(w->env, w->path);
+        (void)env_unlink(w->env, w->create->path);
     }
     return e;
 }
@@ -360,11 +360,11 @@ static enum err create_somehow(struct journal_write *w)
 {
     enum err e = create(w);
 
-    if (e != ERR_NOSPACE || w->makes_way[0] == '\0') {
+    if (e != ERR_NOSPACE || w->create->makes_way[0] == '\0') {
         return e;
     }
     w->was_full = true;
-    (void)env_unlink(w->env, w->makes_way);
+    (void)env_unlink(w->env, w->create->makes_way);
     w->reserve = w->reserve_least;
     w->ahead = 0;
     return create(w);
@@ -372,15 +372,15 @@ static enum err create_somehow(struct journal_write *w)
 
 static enum err write_steps(struct journal_write *w)
 {
-    if (w->create) {
+    if (w->create != NULL) {
         TRY(create_somehow(w));
     }
     if (w->header != NULL) {
         TRY(env_write(w->env, w->file, &(struct env_slice){w->header, JOURNAL_BLOCK_BYTES}, 1, 0));
         TRY(env_sync(w->env, w->file));
     }
-    if (w->create) {
-        TRY(env_sync_dir(w->env, w->dir));
+    if (w->create != NULL) {
+        TRY(env_sync_dir(w->env, w->create->dir));
     }
     return write_group(w);
 }

@@ -42,16 +42,20 @@ struct journal_buffer {
     uint32_t entries_crc, entry_count;
 };
 
+/* What a helper needs to create a file. */
+struct journal_paths {
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    char makes_way[ENV_PATH_BYTES]; /* a file that only takes room; "": none */
+};
+
 /* What a helper needs; nothing else is touched there. */
 struct journal_write {
     struct env *env;
-    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
-    int file;               /* in and out */
-    bool create;            /* a new file */
+    int file;                           /* in and out */
+    const struct journal_paths *create; /* of a new file; NULL: the file exists */
     uint8_t *header;        /* a block to write and sync first; NULL: the file is in use already */
     uint64_t reserve;       /* bytes of a new file; out: what it has */
     uint64_t reserve_least; /* on a full disk, when `makes_way` was removed */
-    char makes_way[ENV_PATH_BYTES]; /* a file that only takes room; "": none */
     bool was_full;
     struct journal_group group; /* its header, without the count of entries */
     const struct journal_buffer *parts[JOURNAL_PARTS_MAX];
@@ -83,8 +87,9 @@ struct journal {
     bool sparing;      /* the disk is full: new files are small */
     bool removing;     /* a job removes the first files of `gone` */
     struct journal_write write;
-    uint8_t *header; /* a page */
-    bool busy;       /* `write` is on its way */
+    uint8_t *header;            /* a page */
+    bool busy;                  /* `write` is on its way */
+    struct journal_paths paths; /* for `write` */
 };
 
 /* Keeps the content. With `is_lasting`, a large buffer is made of huge pages. ERR_NOMEM. */

@@ -2,6 +2,7 @@
  *
  * UNLOCK   Whatever a member has changed, journal_unlock() does the follow-up work: it recycles files, publishes the view, decides who
  *          begins the next group, and wakes the members that must act. So no caller can forget a step.
+ *          The steps of an ordinary group change no file, and skip the first two with journal_unlock_same_files().
  * RECYCLE  When half of the journal is used, an entry finds no room or the oldest file is retired, the members with older pins are
  *          woken. Each flushes and syncs its own logs (sync.c), and moves its pin. A member that has written nothing is never woken.
  */
@@ -120,13 +121,10 @@ struct journal *journal_lock(struct journal_member *m)
     return &m->shared->files;
 }
 
-void journal_unlock(struct journal_member *m)
+static void unlock_and_wake(struct journal_member *m)
 {
     struct shared_journal *j = m->shared;
 
-    journal_leave_retired(&j->files);
-    recycle(m);
-    publish_view(j);
     m->view = j->view;
     m->generation = m->placed_in != 0 ? m->placed_in : j->view.generation;
     m->is_queued = (j->queued & m->bit) != 0;
@@ -139,6 +137,30 @@ void journal_unlock(struct journal_member *m)
     for (; rest != 0; rest &= rest - 1) {
         env_wake(j->files.env, shared_journal_first(j, rest)->home);
     }
+}
+
+void journal_unlock(struct journal_member *m)
+{
+    journal_leave_retired(&m->shared->files);
+    recycle(m);
+    publish_view(m->shared);
+    unlock_and_wake(m);
+}
+
+void journal_unlock_same_files(struct journal_member *m)
+{
+    const struct shared_journal *j = m->shared;
+    const struct journal *f = &j->files;
+
+    /* In these states, credit and groups affect the files or the view. */
+    if (f->wanted || f->current == NULL || f->current->retired ||
+        j->merged.room != j->view.merged_bytes) {
+        journal_unlock(m);
+        return;
+    }
+    ASSERT(j->view.generation == f->current->generation && j->view.bytes == f->bytes &&
+           j->view.used_files == f->used.len);
+    unlock_and_wake(m);
 }
 
 bool journal_has_news(const struct journal_member *m)
@@ -161,7 +183,7 @@ void journal_take_news(struct journal_member *m, struct journal_news *out)
         m->placed_in = 0;
         m->parts_durable++;
     }
-    journal_unlock(m);
+    journal_unlock_same_files(m);
     if (frees) {
         journal_buffer_free(&m->flying);
     }

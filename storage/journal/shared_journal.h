@@ -67,6 +67,9 @@ void shared_journal_expect(struct shared_journal *j, uint64_t members);
 
 /* -- functions that require the lock -- */
 
+/* Like journal_unlock(), but faster. Since it took the lock, the caller must not have raised a pin, or added, resized, retired or removed
+ * a file. */
+void journal_unlock_same_files(struct journal_member *m);
 /* Sets has_news for these members without waking them. To wake a member, also add it to j->to_wake. */
 void shared_journal_notify(struct shared_journal *j, uint64_t members);
 /* Returns when the next group can begin, or UINT64_MAX if the group must wait for another event. */
