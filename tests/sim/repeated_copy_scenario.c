@@ -581,11 +581,12 @@ static void disturb_sqs_redrives(struct scenario_run *run, bool may_read, const 
     if (!may_read) {
         allow_on_jobs(&p, "Write");
     }
-    for (int kills = 0; kills < 2; kills++) {
+    /* A kill may come before or after its request is sent, so one round of kills may leave no copy behind. */
+    for (int round = 0; round < 4; round++) {
         rival.starts_at = 1;
         for (bool goes_on = true; goes_on; rival.starts_at++) {
             add_messages(&p, &count);
-            goes_on = disturb(&p, &rival, rival.line, kills == 1);
+            goes_on = disturb(&p, &rival, rival.line, round > 0);
             pair_run(&p, CLI_OK, rival.line);
         }
     }
