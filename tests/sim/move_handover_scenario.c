@@ -325,7 +325,10 @@ SCENARIO(move_handover_is_refused_after_the_copy_of_a_task_is_deleted, SIM_FEW_S
     SCENARIO_CHECK(copy_count(&h) == 2, "the task has repeated a message");
     force_redrive(&h);
 
-    /* The doubt does not extend to later dead letters. */
+    /* The doubt does not extend to later dead letters. At level 4, a completed task must show that. */
+    if (h.is_level_4) {
+        run_task(&h, "COMPLETED");
+    }
     const int64_t copies = copy_count(&h);
 
     for (int i = 0; i < 2 * LETTERS; i++) {

@@ -38,10 +38,12 @@ struct move_history move_history_of(const struct image *image, struct move_messa
             continue;
         }
         const struct move_progress progress = move_progress_of(task, message.partition);
-        const bool is_in_range = !progress.is_done || message.offset < progress.end_offset;
-
         /* An older broker does not report the messages that it has copied beyond the end offset. */
-        if (is_old && (is_in_range || !is_completed || message.was_received)) {
+        const bool is_in_range = !progress.is_done || message.offset < progress.end_offset ||
+                                 (is_old && (!is_completed || message.was_received));
+
+        /* A FIFO message is also hidden while an earlier one of its group is. */
+        if (is_old && (is_in_range || !move_is_standard(task))) {
             h.old_task_ms = MIN(h.old_task_ms, task->created_ms);
         }
         if (is_in_range &&
