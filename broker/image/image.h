@@ -71,7 +71,7 @@ struct image_takeover {
     uint64_t replica_id;
     int32_t term;
     int32_t forced_term; /* of the last one that was a forced recovery */
-    /* The term of the first forced recovery from feature level 5 on. */
+    /* The term of the first forced recovery from feature level 6 on. */
     int32_t first_forced_term;
 };
 

@@ -14,7 +14,7 @@ struct receipt_handle {
     struct queue_receipt receipt;
 };
 
-/* Returns the queue_id for the handles of a partition. It changes with each forced recovery from feature level 5 on, because the handle of a
+/* Returns the queue_id for the handles of a partition. It changes with each forced recovery from feature level 6 on, because the handle of a
  * lost message would otherwise delete the new message at its offset. `topic` may be NULL. */
 struct uuid receipt_handle_queue_id(struct uuid queue_id, const struct image_topic *topic,
                                     int32_t partition);
