@@ -70,6 +70,7 @@ static void next_group(struct offsets_walk *w)
         struct offset_fetch_request in;
 
         if (!bytes_equal_ignoring_case(g->group_type, BYTES("share"))) {
+            w->has_members |= !bytes_equal_ignoring_case(g->group_state, BYTES("Empty"));
             offset_fetch_request_init(&in);
             in.groups = (struct offset_fetch_request_groups){&group, 1};
             in.require_stable = true;

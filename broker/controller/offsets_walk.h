@@ -11,6 +11,8 @@ struct offsets_walk {
     void (*visit)(struct offsets_walk *w, const struct offset_fetch_response_group_topic *topic);
     void (*done)(struct offsets_walk *w, bool is_complete);
 
+    bool has_members; /* result: a group was not empty, so it may commit more */
+
     /* Private. */
     struct task task;
     struct arena scratch; /* for one group */

@@ -13,6 +13,7 @@
 #include "broker/controller/survey.h"
 #include "broker/controller/takeover.h"
 #include "broker/image/leaders.h"
+#include "broker/image/sqs_catalog.h"
 #include "protocol/election_type.h"
 
 enum { LOOK_US = 20 * 1000, WAIT_MS_MAX = 10 * 1000 };
@@ -184,8 +185,11 @@ static void groups_checked(struct offsets_walk *w, bool is_complete)
 {
     struct unclean_election *e = CONTAINER_OF(w, struct unclean_election, walk);
 
-    for (int32_t i = 0; !is_complete && i < e->survey.row_count; i++) {
-        if (needs_group_check(e, i)) {
+    for (int32_t i = 0; i < e->survey.row_count; i++) {
+        /* An old receipt handle would delete the new message at its offset. */
+        const bool is_queue = image_sqs_queue(e->rq->image, e->survey.rows[i].topic->name) != NULL;
+
+        if (needs_group_check(e, i) && (!is_complete || w->has_members || is_queue)) {
             refuse_for_groups(e, i);
         }
     }

@@ -331,6 +331,39 @@ SCENARIO(recovery_guard_refuses_below_level_6_only_if_a_group_could_skip, SIM_FE
     end(&e);
 }
 
+static void heartbeat(const struct site *s, int32_t member_epoch)
+{
+    struct consumer_group_heartbeat_request rq;
+    struct consumer_group_heartbeat_response rs;
+    struct bytes topic = BYTES("t");
+
+    consumer_group_heartbeat_request_init(&rq);
+    rq.group_id = rq.member_id = BYTES("running");
+    rq.member_epoch = member_epoch;
+    rq.rebalance_timeout_ms = 60000;
+    rq.subscribed_topic_names = (struct string_array){&topic, 1};
+    rq.topic_partitions.len = 0;
+    SCENARIO_CHECK(script_call(s->client, 2, API_CONSUMER_GROUP_HEARTBEAT, &rq, &rs) &&
+                       rs.error_code == KAFKA_NONE,
+                   "the heartbeat failed");
+}
+
+SCENARIO(recovery_guard_refuses_below_level_6_while_a_member_may_commit, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"offsets.topic.num.partitions", "1", "weir.feature.level.max",
+                                    "5", NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+
+    lose_what_the_group_has_read(&e, "2");
+    (void)shell_until(&e, s, "group delete g idle --yes");
+    heartbeat(s, 0);
+    SCENARIO_CHECK(elect_like_kafka(s) == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE, "no refusal");
+    heartbeat(s, -1);
+    elect_and_append(&e, 1);
+    end(&e);
+}
+
 /* Requests the offset of group "g" as a consumer does. Returns -1 if that is refused. */
 static int64_t fetch_offset(const struct site *s, int broker)
 {
@@ -615,6 +648,42 @@ static const char *receive_one(struct estate *e, struct sqs_caller *sqs, const c
         .at;
 }
 
+static void make_queue(struct estate *e, struct sqs_caller *sqs, const char *host)
+{
+    struct site *s = e->primary;
+
+    site_shut_down(s, 2);
+    sqs_clients_configure(&s->stage, 2);
+    site_power_on(s, 2);
+    shell_await_health(e, s);
+    (void)shell_until(e, s,
+                      "topic alter t -c weir.queue=true -c message.timestamp.type=LogAppendTime");
+    SCENARIO_CHECK(sqs_caller_try(sqs, host, "CreateQueue", "{'QueueName':'t'}") != NULL,
+                   "no queue");
+}
+
+SCENARIO(recovery_guard_refuses_below_level_6_for_an_sqs_queue, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"share.coordinator.state.topic.num.partitions",
+                                    "1",
+                                    "offsets.topic.num.partitions",
+                                    "1",
+                                    "weir.feature.level.max",
+                                    "5",
+                                    NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+    struct sqs_caller *sqs = sqs_caller_new(run->sim, "10.0.9.26", run->arena);
+
+    make_queue(&e, sqs, s->stage.voters[2].at.host);
+    lose_what_the_group_has_read(&e, "2");
+    (void)shell_until(&e, s, "group delete g idle --yes");
+    SCENARIO_CHECK(elect_like_kafka(s) == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE, "no refusal");
+    expect(&e, "partition recover t --yes", 0, "Recovered 1 partition");
+    sqs_caller_free(sqs);
+    end(&e);
+}
+
 SCENARIO(recovery_guard_delivers_the_new_message_at_a_deleted_offset, SIM_FEW_SEEDS)
 {
     const char *const settings[] = {"offsets.topic.num.partitions", "1",
@@ -624,14 +693,7 @@ SCENARIO(recovery_guard_delivers_the_new_message_at_a_deleted_offset, SIM_FEW_SE
     struct sqs_caller *sqs = sqs_caller_new(run->sim, "10.0.9.26", run->arena);
     const char *host = s->stage.voters[2].at.host;
 
-    site_shut_down(s, 2);
-    sqs_clients_configure(&s->stage, 2);
-    site_power_on(s, 2);
-    shell_await_health(&e, s);
-    (void)shell_until(&e, s,
-                      "topic alter t -c weir.queue=true -c message.timestamp.type=LogAppendTime");
-    SCENARIO_CHECK(sqs_caller_try(sqs, host, "CreateQueue", "{'QueueName':'t'}") != NULL,
-                   "no queue");
+    make_queue(&e, sqs, host);
     (void)append(s, 1);
     estate_sleep(&e, SETTLE_MS);
     (void)receive_one(&e, sqs, host);

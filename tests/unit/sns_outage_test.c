@@ -222,6 +222,7 @@ TEST(a_failing_move_task_leaves_no_message_hidden_when_it_is_cancelled)
     struct catalog_client a = {&t, 0, NULL};
 
     trio_start(&t);
+    queue_create(a, "first", ""); /* so no internal topic is placed between the next two queues */
     prepare_move(a);
     const int destination = leader_of(stage_topic(&t, BYTES("q.fifo")), 0).broker;
     const char *handle = start_move(a);
