@@ -159,6 +159,13 @@ static void disconnected(struct peer_link *l, const char *why)
 
 /* ---- sending ---- */
 
+static void dirty(struct peer_link *l)
+{
+    if (l->state == PEER_LINK_OPEN && !l->blocked && !list_linked(&l->dirty_link)) {
+        list_add_last(&l->core->peers->dirty, &l->dirty_link);
+    }
+}
+
 void peer_link_flush(struct peer_link *l)
 {
     struct env_slice slices[SLICES];
@@ -183,14 +190,11 @@ void peer_link_flush(struct peer_link *l)
         l->blocked = e == ERR_AGAIN || sent < wanted || transport_has_unsent(&l->transport);
         peer_output_sent(&l->out, e == OK ? sent : 0);
     }
-    watch(l);
-}
-
-static void dirty(struct peer_link *l)
-{
-    if (l->state == PEER_LINK_OPEN && !l->blocked && !list_linked(&l->dirty_link)) {
-        list_add_last(&l->core->peers->dirty, &l->dirty_link);
+    peer_output_release_chunks(&l->out);
+    if (!list_empty(&l->out.frames)) {
+        dirty(l); /* the rest follows in the next iteration */
     }
+    watch(l);
 }
 
 enum err peer_link_put(struct peer_link *l, const struct peer_draft *d)
@@ -200,6 +204,9 @@ enum err peer_link_put(struct peer_link *l, const struct peer_draft *d)
     }
     TRY(peer_output_put(&l->out, d));
     dirty(l);
+    if (!list_linked(&l->dirty_link)) {
+        peer_output_release_chunks(&l->out);
+    }
     return OK;
 }
 

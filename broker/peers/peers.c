@@ -409,7 +409,8 @@ enum err peers_send(struct core *c, enum peer_channel channel, const struct peer
                                     .partition = m->partition,
                                     .head = m->head},
                            .body = m->body,
-                           .body_count = m->body_count};
+                           .body_count = m->body_count,
+                           .chunk = m->node == c->node->broker_id ? NULL : m->chunk};
 
     ASSERT_ON_CORE(c);
     ASSERT(channel < PEER_CHANNELS && m->kind >= 1 && m->kind <= PEER_KIND_MAX);

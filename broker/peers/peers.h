@@ -90,6 +90,8 @@ struct peer_message {
     struct bytes head;        /* fields, encoded by the sender */
     const struct bytes *body; /* slices of the payload that follows `head` */
     int body_count;           /* on receipt, 0 or 1 */
+    /* For peers_send(): the chunk that holds the last slice, which may then be sent without a copy. NULL if there is none. */
+    struct chunk *chunk;
 };
 
 /* ---- cluster membership ---- */

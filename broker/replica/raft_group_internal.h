@@ -39,6 +39,9 @@ struct raft_group_held_message {
     struct list_link link;
     uint64_t ticket;
     int32_t node;
+    uint32_t term;
+    uint64_t
+        acknowledged; /* the index that an acknowledgement reports as durable; 0 for other messages */
     size_t len;
     uint8_t head[];
 };

@@ -245,6 +245,21 @@ static struct peer_message addressed(const struct raft_group *g, int32_t node, s
                                  .head = head};
 }
 
+/* Acknowledgements are cumulative, so the leader needs only the last of those that become durable together. */
+static bool is_superseded(const struct raft_group *g, const struct raft_group_held_message *l,
+                          uint64_t ticket)
+{
+    const struct list_link *link = list_next(&g->outbox, &l->link);
+
+    if (link == NULL || l->acknowledged == 0) {
+        return false;
+    }
+    const struct raft_group_held_message *next =
+        CONTAINER_OF(link, const struct raft_group_held_message, link);
+
+    return next->ticket <= ticket && next->term == l->term && next->acknowledged > l->acknowledged;
+}
+
 void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
 {
     struct list_link *link;
@@ -257,7 +272,9 @@ void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
         if (l->ticket > ticket) {
             return;
         }
-        (void)peers_send(g->core, PEER_CONTROL, &m); /* Raft tolerates lost messages */
+        if (!is_superseded(g, l, ticket)) {
+            (void)peers_send(g->core, PEER_CONTROL, &m); /* Raft tolerates lost messages */
+        }
         list_remove(&g->outbox, link);
         mem_free(l);
     }
@@ -265,7 +282,8 @@ void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
 
 /* Holds a message until `ticket` is durable. A message with entries is dropped instead. Such a message has to wait only while its term
  * is not yet durable. */
-static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ticket)
+static void keep(struct raft_group *g, const struct raft_message *message,
+                 const struct peer_message *m, uint64_t ticket)
 {
     struct raft_group_held_message *l = mem_zalloc(1, sizeof(*l) + m->head.len);
 
@@ -275,6 +293,8 @@ static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ti
     }
     l->ticket = ticket;
     l->node = m->node;
+    l->term = message->term;
+    l->acknowledged = message->kind == RAFT_APPEND_REPLY ? message->reply.durable : 0;
     l->len = m->head.len;
     memcpy(l->head, m->head.at, m->head.len);
     if (g->outbox.len == RAFT_GROUP_OUTBOX_MAX) {
@@ -283,9 +303,10 @@ static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ti
     list_add_last(&g->outbox, &l->link);
 }
 
-/* Fills `body` with the entries of an append message, from the fetched read or from g->hot. Returns the number of ranges. */
+/* Fills `body` with the entries of an append message, from the fetched read or from g->hot. Returns the number of ranges,
+ * and sets *last to the chunk of the last one. */
 static int entries_of(struct raft_group *g, const struct raft_message_append *a,
-                      struct bytes body[PLOG_READ_RANGES], int64_t *delta)
+                      struct bytes body[PLOG_READ_RANGES], struct chunk **last, int64_t *delta)
 {
     const struct raft_group_read *r =
         g->fetched != NULL && g->fetched->after == a->prev.index ? g->fetched : &g->hot;
@@ -300,6 +321,7 @@ static int entries_of(struct raft_group *g, const struct raft_message_append *a,
     for (int i = 0; i < r->read.range_count && left > 0; i++) {
         body[count] = bytes_slice(r->read.ranges[i].at, 0, left);
         left -= (uint32_t)body[count].len;
+        *last = r->read.ranges[i].hold;
         count++;
     }
     ASSERT(left == 0);
@@ -389,7 +411,7 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     size_t bytes = 0;
 
     if (message->kind == RAFT_APPEND) {
-        m.body_count = entries_of(g, &message->append, body, &note.delta);
+        m.body_count = entries_of(g, &message->append, body, &m.chunk, &note.delta);
         bytes = message->append.span.bytes;
         note.slowdown = raft_group_clock_announce(g);
         if (bytes > 0 && g->core->feature_level >= FEATURE_LEVEL_1) {
@@ -403,7 +425,7 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     m.body = body;
     m.head = (struct bytes){head, raft_wire_write(message, &note, head)};
     if (out->send.after_ticket != 0) {
-        keep(g, &m, out->send.after_ticket);
+        keep(g, message, &m, out->send.after_ticket);
     } else {
         send_now(g, message, channel_of(g, message), &m);
     }
