@@ -214,7 +214,7 @@ static inline enum err env_write(struct env *e, int file, const struct env_slice
 {
     return e->v->write(e, file, slices, count, position);
 }
-/* B. Up to ENV_WRITES_MAX writes to different files, each as env_write(), in any order. Direct writes that do not make their
+/* B. Up to ENV_WRITES_MAX writes that do not overlap, each as env_write(), in any order. Direct writes that do not make their
  * files longer reach the disk together, which is much cheaper than one by one. */
 static inline void env_write_all(struct env *e, struct env_write *writes, int count)
 {

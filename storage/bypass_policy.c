@@ -5,7 +5,8 @@
  *          group. A log with a moderate part of that does so if the disk was measured to be faster that way (bypass_trial.c).
  * LINGER   Producers send again as soon as they get a response. If rounds ran back to back, each would find only half of the bytes
  *          in flight, at the same fixed cost. So a log with little to write waits until its last round is acknowledged, and then
- *          for as many bytes as were in flight, but no longer than a round takes.
+ *          for as many bytes as were in flight, but no longer than a round takes. The other small logs of the core wait
+ *          with it, so that all share one commit of the file system and one journal group.
  * CROWDED  When many logs become busy at once, the journal refuses some appends. Then a single large group starts a bypass, and a
  *          log whose bypass is starting leaves the journal to the others. Otherwise the same few logs would fill every group.
  * CACHE    Consumers at the end of a log read from memory, so the page cache serves only those that lag. Rounds and large flushes
@@ -27,6 +28,8 @@ enum {
     LINGER_US_MAX = 2000,
     EXPECTED_SLACK_PART = 8,
     ROUNDS_MAX = 2,
+    HUGE_APPEND_BYTES_MIN = 128 << 10,
+    HUGE_CHUNKS_PER_LOG = 2,
 };
 
 static uint64_t heavy_bytes(const struct store *s)
@@ -86,6 +89,15 @@ bool bypass_is_heavy(const struct store *s, uint64_t bytes)
     return bypass_is_moderate(s, bytes) ? s->rounds.is_preferred : bytes >= heavy_bytes(s);
 }
 
+bool bypass_wants_huge_chunk(const struct plog *l, size_t bytes)
+{
+    const struct store *s = l->store;
+
+    return bypass_flows(l) && bytes >= HUGE_APPEND_BYTES_MIN && bytes <= CHUNK_BYTES_HUGE &&
+           s->bypasses.len * HUGE_CHUNKS_PER_LOG * CHUNK_BYTES_HUGE <= store_dirty_max(s) &&
+           s->chunks->dirty_bytes + CHUNK_BYTES_HUGE <= store_dirty_max(s);
+}
+
 /* -- rounds -- */
 
 void bypass_policy_update(struct store *s)
@@ -112,10 +124,27 @@ void bypass_policy_update(struct store *s)
     }
 }
 
-/* Appends accumulate while a round is in flight, as they do for the journal. A second round is queued only if it is full. */
-bool bypass_round_is_due(const struct store *s)
+/* True if the round should wait for a log whose producers are about to send again. No log with urgent work waits for another. */
+static bool awaits_a_log(struct store *s)
 {
-    return s->rounds.count == 0 ||
+    bool awaits = false;
+
+    list_for_each (&s->bypasses, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, bypass.link);
+
+        if (!bypass_flows(l) || l->bypass.loose || l->bypass.has_goal ||
+            l->end.at - l->journaled.at >= heavy_bytes(s)) {
+            return false;
+        }
+        awaits = bypass_lingers(l) || awaits;
+    }
+    return awaits;
+}
+
+/* Appends accumulate while a round is in flight, as they do for the journal. A second round is queued only if it is full. */
+bool bypass_round_is_due(struct store *s)
+{
+    return (s->rounds.count == 0 && !awaits_a_log(s)) ||
            (s->rounds.count < ROUNDS_MAX && s->rounds.waiting_bytes >= BYPASS_ROUND_BYTES);
 }
 
@@ -125,7 +154,7 @@ bool bypass_lingers(struct plog *l)
     const struct bypass *m = &l->bypass;
     uint64_t bytes = l->end.at - l->journaled.at;
 
-    if (!bypass_flows(l) || m->loose || s->inline_jobs || bytes == 0 || bytes >= heavy_bytes(s)) {
+    if (!bypass_flows(l) || m->loose || s->inline_jobs || bytes >= heavy_bytes(s)) {
         return false;
     }
     if (l->stable.at < l->journaled.at) {

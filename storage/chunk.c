@@ -8,12 +8,15 @@
  *          reused memory is much cheaper than new pages.
  * BUFFERS  Read-ahead buffers are chunks of one size, in huge pages if the budget allows: the disk fills those at twice the rate, for
  *          a quarter of the CPU time. They have their own list, so that appends do not evict them before they are read.
+ * HUGE     A huge chunk is one huge page. Its content has the same offset within a page as within a block of its segment file,
+ *          so the disk can take whole blocks straight from it (direct.c).
  * LIMITS   The pool drops clean chunks until a new one fits. It never refuses: what may be dirty is judged by
  *          plog_has_room(), what may be read at once by the number of loads in flight.
  */
 #include "storage/chunk.h"
 
 #include "base/mem.h"
+#include "storage/direct.h"
 
 enum {
     UNMISSED_PART = 8,
@@ -84,16 +87,18 @@ static struct chunk *init(struct chunk *c, struct chunk_pool *p, uint8_t *memory
 
 struct chunk *chunk_reuse(struct chunk *c)
 {
-    bool is_buffer = c->is_buffer;
+    bool is_buffer = c->is_buffer, is_huge = c->is_huge;
 
     ASSERT(c->references == 1 && !c->dirty);
     chunk_ref(c);
     chunk_uncache(c);
     init(c, c->pool, c->memory, c->bytes)->is_buffer = is_buffer;
+    c->is_huge = is_huge;
     return c;
 }
 
-struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
+/* Drops clean chunks until a new one fits. Stops at a chunk of the wanted kind, and returns it for reuse. Otherwise returns NULL. */
+static struct chunk *evict_for(struct chunk_pool *p, size_t bytes, bool is_huge)
 {
     size_t unmissed = p->dirty_bytes + p->buffer_bytes + p->bytes_max / UNMISSED_PART;
     size_t limit = p->has_missed ? p->bytes_max : MIN(p->bytes_max, unmissed);
@@ -102,18 +107,49 @@ struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
     while (p->bytes + bytes > limit && !list_empty(&p->clean)) {
         struct chunk *oldest = CONTAINER_OF(list_first(&p->clean), struct chunk, lru);
 
-        if (oldest->bytes == bytes && oldest->references == 1) {
+        if (oldest->bytes == bytes && oldest->is_huge == is_huge && oldest->references == 1) {
             return chunk_reuse(oldest); /* spares the allocator and the page tables */
         }
         chunk_uncache(oldest);
     }
     make_room(p, bytes);
-    struct chunk *c = bytes <= SIZE_MAX - sizeof(*c) ? mem_alloc(sizeof(*c) + bytes) : NULL;
+    return NULL;
+}
+
+struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
+{
+    struct chunk *c = evict_for(p, bytes, false);
+
+    if (c != NULL) {
+        return c;
+    }
+    c = bytes <= SIZE_MAX - sizeof(*c) ? mem_alloc(sizeof(*c) + bytes) : NULL;
     if (c == NULL) {
         return NULL;
     }
     p->bytes += bytes;
     return init(c, p, (uint8_t *)(c + 1), bytes);
+}
+
+struct chunk *chunk_huge_new(struct chunk_pool *p, uint64_t position)
+{
+    static_assert(CHUNK_BYTES_HUGE + DIRECT_BLOCK_BYTES == MEM_HUGE_PAGE_BYTES,
+                  "room for any offset");
+    struct chunk *c = evict_for(p, CHUNK_BYTES_HUGE, true);
+
+    if (c == NULL) {
+        c = mem_alloc(sizeof(*c));
+        uint8_t *memory = c == NULL ? NULL : mem_huge_page();
+
+        if (memory == NULL) {
+            mem_free(c);
+            return NULL;
+        }
+        p->bytes += CHUNK_BYTES_HUGE;
+        init(c, p, memory, CHUNK_BYTES_HUGE)->is_huge = true;
+    }
+    c->at = c->memory + position % DIRECT_BLOCK_BYTES;
+    return c;
 }
 
 size_t chunk_buffer_bytes(const struct chunk_pool *p)
@@ -169,8 +205,8 @@ void chunk_unref(struct chunk *c)
     struct chunk_pool *p = c->pool;
     ASSERT(c->log == NULL && !c->dirty && p->bytes >= c->bytes);
     p->bytes -= c->bytes;
-    if (c->is_buffer) {
-        p->buffer_bytes -= c->bytes;
+    p->buffer_bytes -= c->is_buffer ? c->bytes : 0;
+    if (c->is_buffer || c->is_huge) {
         mem_free(c->memory);
     }
     mem_free(c);

@@ -29,7 +29,7 @@ struct chunk {
     size_t bytes, used; /* room and content; content never changes once it was written */
     struct chunk_pool *pool;
     struct list_link lru; /* linked while it is clean and cached */
-    uint8_t *at;          /* the content; `memory`, unless a direct read has aligned it */
+    uint8_t *at;          /* the content; `memory`, unless it is aligned for direct I/O */
     uint8_t *memory;
 
     /* Of the log that caches it; storage's own. */
@@ -40,6 +40,7 @@ struct chunk {
     int64_t next_offset;     /* after its last one */
     bool dirty;              /* holds bytes that are not in the segment file */
     bool closed;             /* nothing is appended any more */
+    bool is_huge;            /* from chunk_huge_new() */
 
     /* Only for chunks that were loaded from a file (read_ahead.c). */
     bool wants_next;    /* the next read from it should start a read-ahead */
@@ -58,6 +59,8 @@ enum {
     CHUNK_BYTES_FIRST = 512, /* of a log: an idle replica never needs more */
     CHUNK_BYTES_MIN = 4 << 10,
     CHUNK_BYTES_MAX = 1 << 20,
+    CHUNK_BYTES_HUGE =
+        (2 << 20) - (4 << 10), /* a huge page, less the room for aligning the content */
 };
 
 /* ERR_NOMEM. */
@@ -69,6 +72,8 @@ void chunk_pool_free(struct chunk_pool *p);
 
 /* One reference, for the caller. Clean chunks are dropped to stay within the budget. NULL: no memory. */
 struct chunk *chunk_new(struct chunk_pool *p, size_t bytes);
+/* As chunk_new(), for CHUNK_BYTES_HUGE bytes that will be written with direct I/O, starting at this position of a file. */
+struct chunk *chunk_huge_new(struct chunk_pool *p, uint64_t position);
 /* The size of a read-ahead buffer under the current budget; 0: the budget is too small for any. */
 size_t chunk_buffer_bytes(const struct chunk_pool *p);
 /* Is there room for one more buffer? */

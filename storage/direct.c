@@ -5,6 +5,8 @@
  * STAGE    The bytes are copied into one buffer first, because chunks are neither aligned nor contiguous. The buffer is a huge
  *          page if possible: the disk then gets each write as one piece, which was measured at twice the rate of 4 KiB pages.
  *          Whatever fits into the buffer is submitted together.
+ * IN PLACE A long run of blocks that is already aligned is not copied. The blocks around it then need requests of their own. That pays
+ *          only for padded writes: their space is preallocated, so the file system runs the requests at the same time.
  * BLOCKS   open(2) advises against cached and direct writes to the same bytes. So a partial block goes through the cache, as the
  *          rest of that block will:
  *              ..[ end of the last write | begin ] [ block ] [ block ] [ end | ..
@@ -16,7 +18,7 @@
 
 #include "base/mem.h"
 
-enum { OWN_STAGE_BYTES_MAX = 1 << 20 };
+enum { OWN_STAGE_BYTES_MAX = 1 << 20, IN_PLACE_BYTES_MIN = 256 << 10 };
 
 static uint64_t block_floor(uint64_t position)
 {
@@ -89,6 +91,28 @@ static void begin(struct env *env, struct direct_write *w, bool has_stage)
     write_cached(env, w, w->position, w->next);
 }
 
+/* Returns the next blocks of the write, at most stage.len bytes: in place, or copied into `stage`. */
+static struct env_slice next_part(const struct direct_write *w, struct env_slice stage)
+{
+    uint64_t at = w->position, end = MIN(w->blocks_end, w->next + stage.len);
+    uint64_t aligned = w->pads ? w->aligned_slices : 0;
+
+    for (int i = 0; aligned != 0; at += w->slices[i++].len, aligned >>= 1) {
+        const uint64_t from = block_ceiling(at), to = block_floor(at + w->slices[i].len);
+
+        if ((aligned & 1) == 0 || to <= w->next || to < from + IN_PLACE_BYTES_MIN) {
+            continue;
+        }
+        if (from <= w->next) {
+            return overlap(&w->slices[i], at, w->next, MIN(to, end));
+        }
+        end = MIN(end, from);
+    }
+    stage.len = (size_t)(end - w->next);
+    copy_next(w, stage);
+    return stage;
+}
+
 /* Submits as many of the remaining blocks as fit into the staging buffer. Returns false if no blocks were left. */
 static bool write_some(struct env *env, struct env_slice stage, struct direct_write *writes,
                        int count)
@@ -97,15 +121,17 @@ static bool write_some(struct env *env, struct env_slice stage, struct direct_wr
     size_t used = 0;
     int n = 0;
 
-    for (int i = 0; i < count && used < stage.len; i++) {
+    for (int i = 0; i < count; i++) {
         struct direct_write *w = &writes[i];
-        struct env_slice part = {(uint8_t *)stage.at + used,
-                                 (size_t)MIN(w->blocks_end - w->next, (uint64_t)stage.len - used)};
 
-        if (part.len > 0 && w->outcome->err == OK) {
+        while (w->next < w->blocks_end && w->outcome->err == OK && used < stage.len &&
+               n < ENV_WRITES_MAX) {
+            const struct env_slice part =
+                next_part(w, (struct env_slice){(uint8_t *)stage.at + used, stage.len - used});
+
             ASSERT(w->direct >= 0 && w->next >= w->position);
             ASSERT(w->next % DIRECT_BLOCK_BYTES == 0 && part.len % DIRECT_BLOCK_BYTES == 0);
-            copy_next(w, part);
+            ASSERT((uintptr_t)part.at % DIRECT_BLOCK_BYTES == 0);
             parts[n++] = (struct env_write){w->direct, part, w->next, w->outcome};
             w->next += part.len;
             used += part.len;

@@ -16,7 +16,9 @@ struct direct_write {
     const struct env_slice *slices;
     int count;
     uint64_t position;
-    bool pads;                /* zeroes may fill the last block, and so make the file longer */
+    uint64_t
+        aligned_slices; /* a bit for each slice whose blocks are page-aligned in memory, and may be written without a copy */
+    bool pads;          /* zeroes may fill the last block, and so make the file longer */
     struct err_kept *outcome; /* receives the first error */
 
     /* Private to direct.c. */

@@ -129,6 +129,7 @@ static void gather(const struct plog *l, struct flush_job *f)
         ASSERT(c->log_at <= at);
         size_t len = (size_t)(MIN(c->log_at + c->used, f->upto) - at);
         f->slices[1 + f->count] = (struct env_slice){c->at + (at - c->log_at), len};
+        f->aligned_slices |= (uint64_t)c->is_huge << (1 + f->count);
         f->chunks[f->count++] = c;
         chunk_ref(c);
         at += len;

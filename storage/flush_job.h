@@ -6,7 +6,7 @@
 #include "storage/direct.h"
 #include "storage/storage_internal.h"
 
-enum { FLUSH_SLICES = 64 };
+enum { FLUSH_SLICES = 63 }; /* with the head, as many as a mask has bits */
 
 /* The work for one log. The helper thread does the steps in the order of these fields. */
 struct flush_job {
@@ -31,7 +31,8 @@ struct flush_job {
     struct env_slice
         slices[1 + FLUSH_SLICES]; /* slices[0]: the existing bytes of the first block, or empty */
     struct chunk *chunks[FLUSH_SLICES];
-    int count; /* number of chunks */
+    uint64_t aligned_slices; /* as in struct direct_write */
+    int count;               /* number of chunks */
     bool direct, pads;
     bool syncs; /* fsync the segment after the writes of the whole batch */
 

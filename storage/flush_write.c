@@ -132,6 +132,7 @@ static void write_all(struct env *env, const struct flush_batch *b)
                                           .slices = f->slices,
                                           .count = 1 + f->count,
                                           .position = f->position - f->slices[0].len,
+                                          .aligned_slices = f->aligned_slices,
                                           .pads = f->pads,
                                           .outcome = &f->outcome};
         if (++n == b->width) {

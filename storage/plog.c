@@ -15,6 +15,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "storage/bypass_policy.h"
 #include "storage/plog_mirror.h"
 #include "storage/storage_internal.h"
 
@@ -584,8 +585,10 @@ static struct chunk *room_for(struct plog *l, const struct appending *a)
     if (c != NULL && c->bytes - c->used >= a->bytes && (c->dirty || !a->is_over_limit)) {
         return c;
     }
-    c = chunk_new(l->store->chunks,
-                  MAX(a->is_over_limit ? (size_t)CHUNK_BYTES_MIN : chunk_bytes(l), a->bytes));
+    c = !a->rolls && bypass_wants_huge_chunk(l, a->bytes)
+            ? chunk_huge_new(l->store->chunks, plog_last_segment(l)->summary.bytes)
+            : chunk_new(l->store->chunks,
+                        MAX(a->is_over_limit ? (size_t)CHUNK_BYTES_MIN : chunk_bytes(l), a->bytes));
     if (c == NULL) {
         return NULL;
     }

@@ -110,6 +110,8 @@ void store_announce_appends(struct store *s, uint64_t cores);
 void store_commit(struct store *s, uint64_t now_us);
 /* When store_commit() wants to be called although nothing happens; UINT64_MAX for never. */
 uint64_t store_deadline_us(const struct store *s);
+/* True if the core is busy, and store_commit() has left its newest appends for a journal group that has not begun yet. */
+bool store_is_collecting(const struct store *s);
 
 /* True when the job was the store's (and is dealt with: durable events, reads done). */
 bool store_job_done(struct store *s, struct env_job *job);

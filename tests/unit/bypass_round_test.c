@@ -1,4 +1,5 @@
 /* tests/unit/bypass_round_test.c: several logs that bypass the journal in shared rounds, and the padding of their files. */
+#include "base/mem.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/unit/store_work.h"
@@ -196,6 +197,29 @@ TEST(a_round_waits_briefly_for_the_producers_that_were_just_answered)
     work_end(h, sim);
 }
 
+TEST(logs_that_are_out_of_step_join_one_round)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
+    const struct plog *first = half_acknowledged(h), *last = h->logs[LAST].log;
+
+    CHECK_OK(storage_append(h, LAST, &batch));
+    (void)storage_turn(h);
+    CHECK(!last->flush_busy);
+    CHECK_OK(storage_append(h, FIRST, &batch));
+    (void)storage_turn(h);
+    CHECK(first->flush_busy && last->flush_busy);
+    storage_settle(h);
+
+    (void)half_acknowledged(h); /* a log with much to write does not wait */
+    for (int i = 0; i < 4; i++) {
+        CHECK_OK(storage_append(h, LAST, &batch));
+    }
+    (void)storage_turn(h);
+    CHECK(last->flush_busy);
+    work_end(h, sim);
+}
+
 /* The rounds fill and roll segments, and the pause removes the padding. */
 static void busy_then_idle(struct storage_host *h)
 {
@@ -256,4 +280,72 @@ TEST(an_error_at_any_step_of_a_round_fails_one_log_at_most_and_loses_nothing)
     for (uint64_t nth = 1; fail_once(nth, ERR_IO) && fail_once(nth, ERR_NOSPACE); nth++) {
         CHECK(nth < OPERATIONS_MAX);
     }
+}
+
+static const struct storage_sent huge_batch = {
+    .records = 300, .value_bytes = 1000, .timestamp = 1000, .producer = -1};
+
+static bool ends_in_huge_chunk(const struct plog *l)
+{
+    return CONTAINER_OF(l->chunks.head.prev, const struct chunk, in_log)->is_huge;
+}
+
+TEST(a_power_loss_or_an_error_at_any_step_of_writes_from_a_huge_chunk_loses_nothing)
+{
+    bool reached = true;
+
+    for (uint64_t n = 2; reached || n % 2 == 1; n++) {
+        struct sim *sim;
+        struct storage_host *h = bypassing(&sim, n, SEGMENT_BYTES);
+        struct sim_disk *disk = sim_node_disk(h->node);
+
+        CHECK(n < OPERATIONS_MAX);
+        store_memory_set(h->stores[0], 32 << 20, SIZE_MAX);
+        CHECK_OK(storage_append(h, FIRST, &huge_batch));
+        CHECK(ends_in_huge_chunk(h->logs[FIRST].log));
+        h->logs_may_fail = true;
+        if (n % 2 == 0) {
+            sim_disk_fault_add(
+                disk, &(struct sim_disk_fault){
+                          .op = SIM_DISK_ANY, .path_part = ".log", .nth = n / 2, .err = ERR_IO});
+        } else {
+            sim_disk_crash_in(disk, n / 2);
+        }
+        rounds(h, 2, LAST);
+        reached = sim_node_crashed(h->node);
+        sim_disk_crash_in(disk, 0);
+        sim_disk_faults_clear(disk);
+        CHECK_OK(storage_crash_and_restart(h, 1, true));
+        storage_check(h);
+        work_end(h, sim);
+    }
+}
+
+TEST(huge_chunks_need_plenty_of_memory_and_stay_aligned_through_reuse_cuts_and_rolls)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, 5 << 20);
+    const struct plog *l = h->logs[FIRST].log;
+
+    CHECK_OK(storage_append(h, FIRST, &huge_batch));
+    CHECK(!ends_in_huge_chunk(l));
+    store_memory_set(h->stores[0], 32 << 20, SIZE_MAX);
+    for (uint64_t nth = 1; nth <= 2; nth++) {
+        (void)mem_fail_nth(nth);
+        CHECK(chunk_huge_new(h->stores[0]->chunks, 0) == NULL);
+    }
+    for (int i = 0; i < 14; i++) {
+        CHECK_OK(storage_append(h, FIRST, &huge_batch));
+        const int64_t middle = plog_end(l);
+
+        CHECK_OK(storage_append(h, FIRST, &huge_batch));
+        storage_settle(h);
+        if (i % 5 == 4) {
+            CHECK_OK(storage_truncate(h, FIRST, middle));
+        }
+    }
+    CHECK(ends_in_huge_chunk(l) && l->segments.len > 1);
+    CHECK_OK(storage_crash_and_restart(h, 1, true));
+    storage_check(h);
+    work_end(h, sim);
 }
