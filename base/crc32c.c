@@ -342,14 +342,28 @@ TARGET_MIXED static inline __m256i mixed_move(__m256i x, const uint64_t past[2])
     return _mm256_clmulepi64_epi128(x, factors, 0x00) ^ _mm256_clmulepi64_epi128(x, factors, 0x11);
 }
 
+/* The processor's own prefetching does not follow four streams within a page. Without this, data that comes from the disk takes
+ * more than twice as long. The address may be past the end of the data, where the next batch usually is: a prefetch never faults. */
+__attribute__((always_inline)) static inline void prefetch_part(uintptr_t next_block, size_t round)
+{
+    enum { PART_BYTES = MIXED_BLOCK_BYTES / MIXED_ROUNDS };
+
+#pragma GCC unroll 4
+    for (size_t i = 0; i < PART_BYTES; i += LINE_BYTES) {
+        __builtin_prefetch((const void *)(next_block + round * PART_BYTES + i));
+    }
+}
+
 /* The checksum of one block alone, so that it need not wait for the block before. */
 TARGET_MIXED static uint32_t mixed_block(const uint8_t *at)
 {
     const uint8_t *stripes = at + MIXED_VECTOR_BYTES;
+    const uintptr_t next_block = (uintptr_t)at + MIXED_BLOCK_BYTES;
     __m256i x[MIXED_REGISTERS] = {0};
     uint64_t words[MIXED_BYTES / sizeof(uint64_t)], a = 0, b = 0, c = 0, v = 0;
 
-    for (int round = 0; round < MIXED_ROUNDS; round++) {
+    for (size_t round = 0; round < MIXED_ROUNDS; round++) {
+        prefetch_part(next_block, round);
 #pragma GCC unroll 4
         for (size_t i = 0; i < MIXED_REGISTERS; i++, at += MIXED_BYTES) {
             x[i] = mixed_move(x[i], past_mixed_round) ^ _mm256_loadu_si256((const void *)at);
