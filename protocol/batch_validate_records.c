@@ -130,8 +130,8 @@ static bool check_queue_headers(struct batch_check *c, const struct record *reco
 }
 
 /* One record; what is wrong with it is listed. `record` is NULL if its headers were not read. */
-static void check_record(struct batch_check *c, int64_t time, bool has_key,
-                         const struct record *record)
+__attribute__((always_inline)) static inline void
+check_record(struct batch_check *c, int64_t time, bool has_key, const struct record *record)
 {
     const struct batch_rules *rules = c->in->rules;
 

@@ -20,7 +20,8 @@ void record_reader_init(struct record_reader *r, struct bytes records, int32_t c
     *r = (struct record_reader){.at = records.at, .end = records.at + records.len, .left = count};
 }
 
-static inline bool take_field(struct varint_reader *r, struct bytes *out)
+__attribute__((always_inline)) static inline bool take_field(struct varint_reader *r,
+                                                             struct bytes *out)
 {
     int32_t len;
 

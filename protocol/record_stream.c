@@ -174,10 +174,31 @@ static inline enum err begin_record(struct record_stream *s, int32_t *body_bytes
     return OK;
 }
 
+/* Takes the next record if it is valid and lies within the current piece, as nearly all do. Otherwise changes nothing. */
+static inline bool take_within_piece(struct record_stream *s, struct record *out)
+{
+    struct varint_reader v = {s->at, s->end};
+    int32_t len;
+
+    if (s->left <= 0 || !varint_take(&v, &len) || len < 0 || len > v.end - v.at ||
+        len > s->body_bytes_max || !record_read_body((struct bytes){v.at, (size_t)len}, out)) {
+        return false;
+    }
+    s->at = v.at + len;
+    s->left--;
+    return true;
+}
+
 enum err record_stream_next(struct record_stream *s, struct record_facts *out)
 {
     struct record_facts facts = {0};
+    struct record r;
 
+    if (take_within_piece(s, &r)) {
+        *out = (struct record_facts){r.timestamp_delta, r.offset_delta, r.key.at != NULL,
+                                     r.body_bytes};
+        return OK;
+    }
     TRY(begin_record(s, &facts.body_bytes));
     if (!take_body(s, &facts)) {
         return stopped(s);

@@ -34,6 +34,12 @@ static inline bool varint_take_raw(struct varint_reader *r, int bytes_max, uint6
 {
     uint64_t value = 0;
 
+    /* Most lengths and offsets that do not fit into one byte fit into two. */
+    if (r->end - r->at >= 2 && r->at[0] >= 0x80 && r->at[1] < 0x80) {
+        *out = (r->at[0] & 0x7fu) | (uint64_t)r->at[1] << VARINT_PAYLOAD_BITS;
+        r->at += 2;
+        return true;
+    }
     for (int i = 0; i < bytes_max && r->at < r->end; i++) {
         uint8_t c = *r->at++;
         value |= (uint64_t)(c & 0x7f) << (i * VARINT_PAYLOAD_BITS);
