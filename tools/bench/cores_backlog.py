@@ -21,6 +21,7 @@ from comparison.clusters import WeirCluster
 READERS, BATCH_BYTES, WRITE_GAP_S, QUIET_S, IDLE_S = 16, 250_000, 0.05, 5, 3.5
 LIBRARY = """
 #define _GNU_SOURCE
+#include <errno.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -38,6 +39,11 @@ ssize_t pread(int file, void *to, size_t len, off_t at) {
     long before = blocks(), got = syscall(SYS_pread64, file, to, len, at), read = blocks() - before;
     if (got > 0 && read > 0) wait_for_disk(read * 512);
     return got;
+}
+/* A read with RWF_NOWAIT would start the kernel's read-ahead, at the speed of the real disk. */
+ssize_t preadv2(int file, const void *slices, int count, off_t at, int flags) {
+    errno = EAGAIN;
+    return -1;
 }
 int fdatasync(int file) {
     if (MB_PER_S) wait_for_disk(4096);
