@@ -6,6 +6,8 @@
  *          with each job whose reads met no queue. That begins again when most writes have been as fast as usual for a while.
  * NOISE    A queue delays every write, but one or two slow writes may have any cause. So they remove at
  *          most the part of the window that the reads themselves spend in a queue, which costs no throughput.
+ * CPU      The durations include a thread's wait for a CPU, which a smaller window hardly shortens. A queue at the disk would delay
+ *          every read too. So during the start, a slow write is ignored if some read met no queue, unless all writes stay slow.
  * USUAL    The usual duration of a write is measured while no job runs. Writes that stay slow with the smallest window count as
  *          usual too, because reads are not their cause. So readers never starve.
  */
@@ -24,6 +26,7 @@ enum {
     STARTING_PIECES = 4,
     BLOCK_BYTES = 4096,
     STRAY_DELAYS_MAX = 2,
+    IGNORED_DELAYS_MAX = 16,
     WAITS_PER_WRITE = 3, /* a write and its sync can pass through the queue several times */
     CALM_MAX = 16,
     CALM_LOSS = 2,
@@ -73,13 +76,18 @@ size_t read_window_take(struct read_window *w, uint64_t now_us)
     return piece;
 }
 
+static bool is_unqueued(const struct read_window *w, uint64_t read_us)
+{
+    return read_us <= w->read_us_min + w->read_us_min / 2;
+}
+
 static void note_times(struct read_window *w, struct read_times times)
 {
     w->read_us = w->read_us == 0 ? times.longest_us : (w->read_us + times.longest_us) / 2;
     w->read_us_min =
         w->read_us_min == 0 ? times.shortest_us : MIN(w->read_us_min, times.shortest_us);
-    if (w->is_starting && w->was_limiting && w->delays == 0 &&
-        times.longest_us <= w->read_us_min + w->read_us_min / 2) {
+    w->was_unqueued = w->was_unqueued || is_unqueued(w, times.shortest_us);
+    if (w->is_starting && w->was_limiting && w->delays == 0 && is_unqueued(w, times.longest_us)) {
         scale(w, growth_max);
         w->was_limiting = false;
     }
@@ -138,6 +146,11 @@ static void decide(struct read_window *w, uint64_t write_us)
     const double change = ((double)allowed_us - (double)write_us) / read_us;
     const bool is_delayed = write_us > allowed_us;
 
+    if (is_delayed && w->is_starting && w->was_unqueued && w->ignored < IGNORED_DELAYS_MAX) {
+        w->ignored++;
+        return;
+    }
+    w->ignored = is_delayed ? w->ignored : 0;
     if (w->bytes == READ_PIECE_BYTES_MIN || write_us < usual / 4) {
         add_usual(w, write_us);
     }
@@ -179,6 +192,7 @@ void read_window_note_write(struct read_window *w, uint64_t took_us, uint64_t no
     if (now_us - w->decided_us >= MAX(w->read_us, (uint64_t)DECISION_US)) {
         decide(w, w->write_us_sum / w->write_count);
         w->decided_us = now_us;
+        w->was_unqueued = false;
         w->write_us_sum = w->write_count = 0;
     }
 }

@@ -22,6 +22,8 @@ struct read_window {
     bool was_limiting; /* the window has held back a job since the last decision */
     uint32_t calm;     /* rises while writes are as fast as usual, and falls otherwise */
     uint32_t delays;   /* decisions in a row that found the writes delayed */
+    uint32_t ignored;  /* delays in a row that the disk's queue cannot have caused */
+    bool was_unqueued; /* a read has met no queue since the last decision */
 
     uint64_t read_us, read_us_min; /* recent and shortest duration of a read; 0 if unknown */
     uint64_t job_ended_us;

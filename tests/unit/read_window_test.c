@@ -26,6 +26,8 @@ struct world {
     struct read_window window;
     struct reader readers[READERS];
     uint64_t now_us, queue_ends_us, read_bytes;
+    uint32_t
+        cpu_wait_percent; /* percentage of reads and writes whose thread then waits for a CPU */
 };
 
 struct outcome {
@@ -35,6 +37,11 @@ struct outcome {
 /* Returns the duration of an operation that starts now. Latencies vary by a quarter. */
 static uint64_t operate(struct world *w, size_t bytes, uint64_t latency_us)
 {
+    enum { CPU_WAIT_US_MAX = 4000 };
+
+    if (w->cpu_wait_percent > 0 && sim_random_below(&w->random, 100) < w->cpu_wait_percent) {
+        latency_us += sim_random_below(&w->random, CPU_WAIT_US_MAX);
+    }
     w->queue_ends_us = MAX(w->queue_ends_us, w->now_us) + bytes / w->disk.bytes_per_us;
     return w->queue_ends_us - w->now_us +
            sim_random_range(&w->random, latency_us, latency_us * 5 / 4);
@@ -137,6 +144,21 @@ TEST(stalls_that_reads_do_not_cause_leave_the_window_open)
     const uint64_t rate = run(&w, READERS).bytes_per_us, alone = rate_alone(w.disk);
 
     CHECK_SAYS(rate * 10 >= alone * 8, "%" PRIu64 " of %" PRIu64 " MB/s", rate, alone);
+}
+
+TEST(waits_for_a_cpu_leave_the_window_open)
+{
+    for (uint64_t read_us = 2000; read_us <= 10000; read_us += 8000) {
+        struct world w = world_of((struct disk_model){read_us, 400, 50000, 0}), alone = w;
+
+        (void)run(&w, 0);
+        w.cpu_wait_percent = alone.cpu_wait_percent = 60;
+        pass_time(&alone, READERS, US_PER_S);
+        const uint64_t rate = run(&w, READERS).bytes_per_us;
+
+        CHECK_SAYS(rate * 10 >= alone.read_bytes / US_PER_S * 9, "%" PRIu64 " of %" PRIu64 " MB/s",
+                   rate, alone.read_bytes / US_PER_S);
+    }
 }
 
 TEST(writes_that_became_slow_by_themselves_do_not_starve_the_readers)
