@@ -10,6 +10,7 @@
 
 #include "broker/core/node.h"
 #include "broker/image/balancer_intents.h"
+#include "broker/replica/copy_nonce.h"
 #include "broker/replica/replica_id.h"
 
 struct replicas {
@@ -60,8 +61,8 @@ static struct image_membership wanted(const struct metadata *m, const struct ima
     int32_t at = find(p, node);
 
     if (at < 0) {
-        return (struct image_membership){.nonce = (uint32_t)env_random(metadata_core(m)->env) | 1,
-                                         .joins = true};
+        return (struct image_membership){
+            .nonce = copy_nonce_make(env_random(metadata_core(m)->env)), .joins = true};
     }
     uint32_t nonce = replica_nonce(image_replica_id(p, at));
     bool joins = image_replica_joins(p, at), leaves = image_replica_leaves(p, at);

@@ -13,8 +13,10 @@
  */
 #include "broker/replica/replica.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/replica/copy_nonce.h"
 #include "broker/replica/replica_internal.h"
 #include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
@@ -124,6 +126,13 @@ static bool is_alone(const struct replica_config *config)
                : config->member_count == 1 && config->members[0] == config->id;
 }
 
+/* True if a reassignment has moved the partition here, but this directory has nothing of it. */
+static bool misses_copy(const struct replica *r)
+{
+    return !uuid_is_zero(r->key.topic_id) && nonce_is_of_copy(replica_nonce(r->id)) &&
+           plog_end(r->log) == 0;
+}
+
 enum err replica_open(struct replica *r, struct core *c, const struct replica_config *config)
 {
     const struct plog_config log = {.key = replica_log_key(config),
@@ -150,13 +159,21 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
     if (config->epoch_floor > 0) {
         r->role.epoch = MAX(r->role.epoch, config->epoch_floor + 1);
     }
-    if (is_alone(config) && plog_note(r->log).len == 0) {
-        return OK;
-    }
     struct raft_group_config group = {.members = config->members,
                                       .member_count = config->member_count,
                                       .node_count = config->node_count,
                                       .epoch = config->epoch_floor};
+    if (is_alone(config) && plog_note(r->log).len == 0) {
+        if (!misses_copy(r)) {
+            return OK;
+        }
+        log_error(
+            "a partition was moved to this node, but its data is missing, so it stays offline",
+            "topic=%.*s partition=%d: restore a backup during which it did not move, or start it "
+            "empty with 'weir partition recover'",
+            BYTES_ARG(config->topic), config->key.partition);
+        group.member_count = 0;
+    }
     enum err e = replica_join(r, &group);
     /* Start at epoch 0, not config->epoch. That value may exceed every Raft term, and leader updates would then be ignored as stale. */
     r->role = (struct replica_role){-1, 0, false};

@@ -10,7 +10,7 @@
 #include "tests/sim/copies_stage.h"
 #include "tests/sim/sim_disk_copy.h"
 
-enum { LAST = SITE_NODES - 1, SETTLE_US = 3 * HISTORY_STEP_US };
+enum { LAST = SITE_NODES - 1, SETTLE_US = 3 * HISTORY_STEP_US, TRIES_MAX = 20 };
 
 #define SKIPPED_IDS (INT64_C(1) << 40)
 
@@ -189,6 +189,52 @@ SCENARIO(copies_of_running_nodes_restore_their_newest_records, SIM_FEW_SEEDS)
         site_start(&s.home, i);
         copies_run(&s, SETTLE_US);
     }
+    finish(&s, s.backed_up);
+}
+
+/* Repeats the command until it succeeds. */
+static void weir(struct copies_stage *s, const char *line)
+{
+    const struct command how = {.machine = s->shell, .arena = s->run->arena};
+    struct command_result r;
+
+    for (int i = 0; (r = command_run(&how, "%s -b 10.0.0.1", line)).status != 0; i++) {
+        SCENARIO_CHECK(i < TRIES_MAX, "%s: %s", line, r.err);
+        copies_run(s, SECOND_US);
+    }
+}
+
+/* The target is copied before the move and the source after it, so no copy has the partition. */
+SCENARIO(copies_that_miss_a_moved_partition_never_start_it_empty, SIM_FEW_SEEDS)
+{
+    struct copies_stage s = {.run = run};
+
+    copies_begin(&s);
+    copies_write(&s);
+    copies_stop_writers(&s);
+    weir(&s, "topic create moved -p 1 -r 1");
+    weir(&s, "partition move moved --onto 0");
+    weir(&s, "produce moved record");
+    for (int i = 1; i < SITE_NODES; i++) {
+        copies_back_up(&s, i, true);
+    }
+    weir(&s, "partition move moved --onto 1");
+    copies_back_up(&s, 0, true);
+    for (int i = 0; i < SITE_NODES; i++) {
+        site_put_back(&s.home, i);
+        site_offline(&s.home, i, "cluster restore");
+    }
+    site_offline(&s.home, 0, "raft recover");
+    for (int starts = 0; starts < 2; starts++) {
+        site_start_all(&s.home);
+        copies_run(&s, 3 * (uint64_t)SETTLE_US);
+        (void)site_await_health(&s.home, "moved[0]");
+        site_crash(&s.home, 1);
+    }
+    site_start_all(&s.home);
+    copies_run(&s, SETTLE_US);
+    weir(&s, "partition recover --yes");
+    weir(&s, "produce moved record");
     finish(&s, s.backed_up);
 }
 
