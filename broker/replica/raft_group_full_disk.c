@@ -12,10 +12,11 @@
  *          becomes a voter again when it has space.
  * COPIES   Well before its disk is full, a replica that a reassignment adds refuses records and asks for a pause. The leader then sends
  *          nothing until the replica has responded for a while without repeating that. The replica may have become a voter without
- *          knowing, and producers may wait for it. In that case the leader advises it to continue.
+ *          knowing, and producers may wait for it. In that case the leader advises it to continue. A leader of an older
+ *          version would not, so below level 6 the replica refuses nothing until the leader has confirmed that it can pause.
  * LIMITS   A follower that lags by more than the freed reserve cannot catch up, and is part of no majority until space is freed.
  * FORMAT   u8 type. An advice continues with: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
- *          A request for a pause needs level 6.
+ *          A confirmation continues with: u32 term. Every version ignores the types that it does not know.
  */
 #include "broker/replica/raft_group_full_disk.h"
 
@@ -26,9 +27,10 @@
 #include "raft/configuration.h"
 #include "storage/reserve.h"
 
-enum { TYPE_REPORT = 1, TYPE_ADVICE = 2, TYPE_PAUSE = 3 };
+enum { TYPE_REPORT = 1, TYPE_ADVICE = 2, TYPE_PAUSE = 3, TYPE_PROBE = 4, TYPE_CONFIRMATION = 5 };
 enum {
     ADVICE_BYTES = 22,
+    CONFIRMATION_BYTES = 5,
     REPORT_EVERY_US = 200 * 1000,
     VALID_US =
         1000 *
@@ -39,7 +41,7 @@ enum {
     SILENT_US = 3 * 1000 * 1000, /* time for a few elections */
 };
 
-/* Allocated when a disk of the group is full for the first time. */
+/* Allocated when a disk of the group is full for the first time, or a copy sends a probe. */
 struct raft_group_full_disks {
     struct full_peer {
         int32_t node;
@@ -58,6 +60,8 @@ struct raft_group_full_disks {
     uint64_t reported_us, needed_until_us;
     uint32_t matched_term; /* term and match index last reported to the leader */
     uint64_t matched_index;
+    uint32_t
+        confirmed_term; /* the leader of this term can pause copies; 0: none has confirmed that */
 };
 
 /* Returns the group's full-disk state, allocating it on first use. Returns NULL if out of memory. */
@@ -82,14 +86,21 @@ static void send_to(const struct raft_group *g, int32_t node, struct bytes head)
 
 /* ---- the follower ---- */
 
+static bool leader_can_pause(const struct raft_group *g, uint32_t term)
+{
+    return g->core->feature_level >= FEATURE_LEVEL_6 ||
+           (g->full_disks != NULL && term > 0 && g->full_disks->confirmed_term == term);
+}
+
 void raft_group_report_full_disk(struct raft_group *g, int32_t node)
 {
-    static const uint8_t report[] = {TYPE_REPORT}, request[] = {TYPE_PAUSE};
+    static const uint8_t report[] = {TYPE_REPORT}, request[] = {TYPE_PAUSE}, probe[] = {TYPE_PROBE};
     bool is_full = plog_state(g->log) == ERR_NOSPACE && g->core->feature_level >= FEATURE_LEVEL_1;
-    bool pauses = g->assignment.is_copy && g->core->raft.pauses_copies &&
-                  g->core->feature_level >= FEATURE_LEVEL_6;
+    bool is_copy = g->assignment.is_copy && g->core->feature_level >= FEATURE_LEVEL_1;
+    bool pauses = is_copy && g->core->raft.pauses_copies;
+    bool probes = is_copy && !leader_can_pause(g, g->term);
 
-    if ((!is_full && !pauses) || g->leader == g->config.replica_id) {
+    if ((!is_full && !pauses && !probes) || g->leader == g->config.replica_id) {
         return;
     }
     struct raft_group_full_disks *f = state_of(g);
@@ -102,6 +113,9 @@ void raft_group_report_full_disk(struct raft_group *g, int32_t node)
         }
         if (pauses) {
             send_to(g, node, (struct bytes){request, sizeof(request)});
+        }
+        if (probes) {
+            send_to(g, node, (struct bytes){probe, sizeof(probe)});
         }
     }
 }
@@ -148,20 +162,19 @@ static bool is_voter(const struct raft_group *g)
 }
 
 /* Charges the append to the room that the core has for copies. Returns false if it must wait. */
-static bool copy_takes_append(struct raft_group *g)
+static bool copy_takes_append(struct raft_group *g, uint32_t term)
 {
     if (g->core->raft.copy_room > 0) {
         g->core->raft.copy_room -= (int64_t)g->body.len;
         return true;
     }
-    return g->core->feature_level < FEATURE_LEVEL_6 || !has_records(g->body) || g->raft == NULL ||
-           is_voter(g) ||
+    return !leader_can_pause(g, term) || !has_records(g->body) || g->raft == NULL || is_voter(g) ||
            (g->full_disks != NULL && g->core->now_us < g->full_disks->needed_until_us);
 }
 
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in)
 {
-    if (g->assignment.is_copy && plog_state(g->log) == OK && !copy_takes_append(g)) {
+    if (g->assignment.is_copy && plog_state(g->log) == OK && !copy_takes_append(g, m->term)) {
         return true;
     }
     if (!plog_takes_internal_entries(g->log) ||
@@ -404,6 +417,18 @@ static void take_pause(struct raft_group *g, int32_t node)
     }
 }
 
+static void take_probe(const struct raft_group *g, int32_t node)
+{
+    uint8_t head[CONFIRMATION_BYTES];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+
+    if (g->leader == g->config.replica_id) {
+        wire_put_u8(&w, TYPE_CONFIRMATION);
+        wire_put_u32(&w, g->term);
+        send_to(g, node, (struct bytes){head, sizeof(head)});
+    }
+}
+
 void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)
 {
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
@@ -419,5 +444,9 @@ void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)
         take_advice(g, m->node, &r);
     } else if (type == TYPE_PAUSE) {
         take_pause(g, m->node);
+    } else if (type == TYPE_PROBE) {
+        take_probe(g, m->node);
+    } else if (type == TYPE_CONFIRMATION && g->full_disks != NULL) {
+        g->full_disks->confirmed_term = wire_u32(&r);
     }
 }

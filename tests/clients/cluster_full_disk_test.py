@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ask import Client, Refused, accept
 from batch import base_offsets, batch, record
-from cli import retry
+from cli import CHECK, Running, attempt, command, retry, weir
 from cluster import NODES, PATIENCE_S, Cluster, kill, on_leader
 from disk.mounted import inside
 from node import Tests, run, until
@@ -100,12 +100,26 @@ def full_disks_can_be_read_and_emptied(mebibytes):
         check_writable(cluster, "new")
 
 
+def a_move_to_a_small_disk_pauses_and_health_names_it():
+    with cluster_on_disks([400, 400, 100]) as cluster:
+        at = cluster.members[0].at
+        retry(at, "topic", "create", "large", "-p", "1", "-r", str(NODES))
+        retry(at, "partition", "move", "large", "--onto", "1")
+        weir(at, "produce", "large", stdin=("x" * 99_999 + "\n") * 1100)
+        with Running(command(at, "partition", "move", "large", "--onto", "3")):
+            until(lambda: "replicas are moving to node 3" in attempt(at, "cluster", "health").stdout, "the finding")
+        assert "--cancel" in weir(at, "cluster", "health", expect=CHECK)[0]
+        weir(at, "partition", "move", "large", "--cancel")
+        retry(at, "cluster", "health")
+
+
 def main():
     tests, obstacle = Tests(), inside((), ())
     if obstacle:
         tests.skip("full disks in a cluster", obstacle)
         tests.end()
     tests.test(full_disks_can_be_read_and_emptied, [int(size) for size in sys.argv[1:]] or [60] * NODES)
+    tests.test(a_move_to_a_small_disk_pauses_and_health_names_it)
     tests.end()
 
 

@@ -1,7 +1,7 @@
 /* tests/sim/copy_space_scenario.c: a reassignment to a node whose disk is too small for it.
  *
  * PROMISE  The copy pauses before the disk is full, also through a failover and a restart. All partitions keep taking writes. The copy
- *          continues when there is space.
+ *          continues when there is space. That holds in a cluster that is kept at an earlier feature level too.
  */
 #include "broker/core/node.h"
 #include "tests/sim/script_client.h"
@@ -70,15 +70,18 @@ static void restart(struct cluster_stage *s, int broker)
 static void limit_disk(struct cluster_stage *s, int broker)
 {
     if (broker == TARGET) {
+        cluster_stage_configure(s, broker, "weir.feature.level.max",
+                                s->run->seed % 3 == 1 ? "4" : "-1");
         s->brokers[broker].cores = 1 + (int)(s->run->seed % 2);
         sim_disk_capacity_set(sim_node_disk(s->brokers[broker].machine), DISK_BYTES);
     }
 }
 
+static const char *const settings[] = {"weir.fill.rate", "0", "weir.balancer.enable", "false",
+                                       NULL};
+
 SCENARIO(a_copy_pauses_before_the_disk_of_its_target_is_full, SIM_FEW_SEEDS)
 {
-    static const char *const settings[] = {"weir.fill.rate", "0", "weir.balancer.enable", "false",
-                                           NULL};
     struct cluster_stage s = {
         .run = run, .count = BROKERS, .settings = settings, .starting = limit_disk};
     struct script_client *c = script_client_begin(&s);
@@ -109,8 +112,6 @@ SCENARIO(a_copy_pauses_before_the_disk_of_its_target_is_full, SIM_FEW_SEEDS)
 /* Broker 2 holds up the change, while the target catches up and then pauses. Both become voters when broker 2 is back. */
 SCENARIO(a_copy_that_has_become_a_voter_does_not_pause, SIM_FEW_SEEDS)
 {
-    static const char *const settings[] = {"weir.fill.rate", "0", "weir.balancer.enable", "false",
-                                           NULL};
     struct cluster_stage s = {
         .run = run, .count = BROKERS, .settings = settings, .starting = limit_disk};
     struct script_client *c = script_client_begin(&s);
