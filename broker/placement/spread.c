@@ -299,13 +299,24 @@ static void run_steps(struct spread *s)
     }
 }
 
+/* Returns the gauge by which nodes count as below their share for direct moves. Late in a node's growth, which replicas happen to have
+ * moved first decides whether its bytes are above or below. Only the counts then still show the direction of the earlier plan. */
+static const struct gauge *direction_of(const struct spread *s)
+{
+    bool by_load = s->role == ROLE_LEADER;
+
+    for (int n = 0; n < s->layout->node_count; n++) {
+        by_load = by_load || s->gauges->load.nodes[n].value < s->gauges->load.nodes[n].share / 2;
+    }
+    return by_load && s->gauges->mean_load > 0 ? &s->gauges->load : &s->gauges->total;
+}
+
 void spread_role(struct layout *l, enum role role)
 {
     struct spread s = {.layout = l, .role = role, .gauges = &l->roles[role], .direct = true};
+    const struct gauge *g = direction_of(&s);
 
     for (int n = 0; n < l->node_count; n++) {
-        const struct gauge *g = s.gauges->mean_load > 0 ? &s.gauges->load : &s.gauges->total;
-
         s.receivers |= gauge_excess(g, n) < 0 ? node_bit(n) : 0;
     }
     run_steps(&s);
