@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "broker/balancer/preview.h"
 #include "broker/balancer/status.h"
+#include "broker/core/node.h"
 #include "broker/core/request.h"
 
 enum {
@@ -47,6 +48,7 @@ struct balancer {
     struct core_job job;
     uint64_t job_began_us;
     struct metadata_change change;
+    struct memory_account memory; /* what the latest round took, which the next will need again */
 
     struct balancer_status status;
     struct list previews, descriptions; /* of struct balancer_query */
@@ -154,6 +156,7 @@ static void forget_rounds(struct balancer *b)
     schedule_clear(&b->schedule);
     status_clear(&b->status);
     arena_deinit(&b->arena);
+    memory_release(&b->memory, b->memory.bytes);
     hold_image(&b->seen.image, NULL);
     hold_image(&b->seen.baseline, NULL);
 }
@@ -271,6 +274,16 @@ static uint64_t pause_us(const struct balancer *b)
     return seen->watch.count > 1 ? seen->settings.interval_us : BALANCER_NEVER;
 }
 
+/* The charge is never refused, because repair must work on a full node. */
+static void charge_memory(struct balancer *b)
+{
+    b->memory.bytes = b->arena.bytes + b->schedule.arena.bytes + b->status.arena.bytes;
+    for (size_t i = 0; i < COUNT_OF(b->poll.reports); i++) {
+        b->memory.bytes += b->poll.reports[i].replicas.cap;
+    }
+    memory_settle(&b->memory);
+}
+
 static void decided(struct core *zero, struct core_job *job)
 {
     struct balancer *b = CONTAINER_OF(job, struct balancer, job);
@@ -280,6 +293,7 @@ static void decided(struct core *zero, struct core_job *job)
         return;
     }
     status_take(&b->status, b->round);
+    charge_memory(b);
     if (b->status.last.state == BALANCER_STALLED && !was_stalled) {
         log_warn("the balancer is stalled", "reason=\"%.*s\"", BYTES_ARG(b->status.last.obstacle));
     }
@@ -331,6 +345,7 @@ static struct balancer *balancer_of(struct core *zero)
         b->timer.fire = begin_round;
         b->description_timer.fire = descriptions_are_due;
         b->poll.done = polled;
+        memory_account_open(&b->memory, &zero->node->memory, MEMORY_PARTITIONS);
         status_clear(&b->status);
         (void)node_watch_update(&b->watch, zero->image, zero->now_us);
         zero->disk_reports = &b->poll.disks;
@@ -458,6 +473,7 @@ void balancer_free(struct core *c)
     }
     balancer_release(c);
     forget_rounds(b);
+    memory_account_close(&b->memory);
     mem_free(b);
     c->balancer = NULL;
     c->disk_reports = NULL;

@@ -215,6 +215,9 @@ struct round *round_run(const struct observation *seen, struct schedule *schedul
     round_review_intents(r);
     measure_progress(r);
     r->status.state = (int8_t)state_of(r);
+    if (r->status.state == BALANCER_STALLED) {
+        r->status.time_left_ms = -1;
+    }
     round_explain(r, schedule->refusal);
     return arena->exhausted ? NULL : r;
 }

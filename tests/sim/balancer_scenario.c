@@ -312,6 +312,21 @@ SCENARIO(balancer_checks_the_disk_again_before_a_waiting_move_starts, SIM_FEW_SE
     end(s);
 }
 
+SCENARIO(balancer_names_no_time_left_while_it_is_stalled, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin(run, "weir.balancer.enable", "false");
+
+    ALTER(s, BALANCER_SET_FACTOR, -1, .replication_factor = 5, .throttle = SLOW_RATE);
+    AWAIT(s, status(s).time_left_ms > 0);
+    stop(s, 3);
+    stop(s, 4);
+    AWAIT(s, status(s).state == BALANCER_STALLED);
+    SCENARIO_CHECK(status(s).time_left_ms == -1, "stalled work has a time left");
+    start(s, 3);
+    start(s, 4);
+    end(s);
+}
+
 /* ---- automatic mode ---- */
 
 SCENARIO(balancer_rebuilds_a_lost_broker_and_fills_it_when_it_joins, SIM_FEW_SEEDS)

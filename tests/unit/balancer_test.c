@@ -65,6 +65,15 @@ TEST(balancer_requests_are_authorized_and_audited)
     trio_free(&t);
 }
 
+static size_t partition_memory(struct trio *t)
+{
+    struct core *zero = trio_enter(t, 0, 0);
+    const size_t bytes = memory_budget_used(&zero->node->memory, MEMORY_PARTITIONS);
+
+    trio_leave(zero);
+    return bytes;
+}
+
 static void page_done(void *flag, struct metrics_page *page)
 {
     (void)page;
@@ -80,7 +89,11 @@ TEST(balancer_of_a_single_node_reports_a_forced_drain_as_stalled_after_a_restart
 
     trio_start(&t);
     stage_create(&t, BYTES("orders"), NULL);
+    sim_run_for(t.sim, SETTLE_US);
+    const size_t unplanned = partition_memory(&t);
+
     CHECK_EQ(alter_as(&t, NULL, drain), KAFKA_POLICY_VIOLATION);
+    CHECK(partition_memory(&t) > unplanned);
     drain.force = true;
     CHECK_EQ(alter_as(&t, NULL, drain), KAFKA_NONE);
     trio_down(&t, 0);
