@@ -1,7 +1,7 @@
 /* tests/sim/command.c: calls cli_main() with an env whose poll runs the world, and with stdout and stderr in memory.
  *
  * A killed command cannot be unwound, so it runs to its end in a dead process: all its I/O fails, its waits advance only its own
- * clock, and its further output is dropped.
+ * clock, and its further output is dropped. A command that would retry for ever is interrupted.
  */
 #include "tests/sim/command.h"
 
@@ -22,6 +22,7 @@ enum {
     WORDS_MAX = 64,
     LABEL_BYTES_MAX = 256,
     RUN_US_MAX = 600 * 1000 * 1000,
+    DEAD_POLLS_UNTIL_STOP = 1000,
     DEAD_POLLS_MAX = 100000,
     DEATH_DELAY_US_MAX = 2000,
 };
@@ -108,7 +109,9 @@ static int poll_by_running(struct env *e, struct env_poller *poller, struct env_
     SCENARIO_CHECK(sim_now(r->sim) < r->deadline_us && r->dead_polls < DEAD_POLLS_MAX,
                    "weir %s does not end: %s", r->line, text_of(r, &r->err));
     if (r->process->dead) {
-        r->dead_polls++;
+        if (++r->dead_polls == DEAD_POLLS_UNTIL_STOP) {
+            ASSERT(env_linux_on_stop(NULL, NULL) == OK && raise(SIGTERM) == 0);
+        }
         r->process->clock_off_us += wait_us;
     } else if (!sim_run_until(r->sim, has_news, poller, wait_us)) {
         sim_run_for(r->sim, end_us - sim_now(r->sim));

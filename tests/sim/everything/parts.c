@@ -4,7 +4,7 @@
  */
 #include "tests/sim/everything/world.h"
 
-extern const struct part many_nodes_part, many_cores_part, balancer_part;
+extern const struct part many_nodes_part, many_cores_part, balancer_part, voters_part;
 extern const struct part settings_part, levels_part, logins_part, switches_part, stream_part,
     idle_part, compaction_part, retention_part, tiering_part, transactions_part, streams_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
@@ -34,6 +34,7 @@ const struct part_row part_rows[] = {
     {.name = "four_nodes",     .percent = 20},
     {.name = "two_replicas",   .percent = 30,  .excludes = "level_0"},
     {.name = "balancer",       .percent = 20,  .part = &balancer_part, .excludes = "level_0"},
+    {.name = "voters",         .percent = 25,  .part = &voters_part, .needs = "balancer"},
     {.name = "settings",       .percent = 100, .part = &settings_part},
     {.name = "levels",         .percent = 100, .part = &levels_part},
     {.name = "logins",         .percent = 60,  .part = &logins_part, .excludes = "level_0"},

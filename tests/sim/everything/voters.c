@@ -1,0 +1,174 @@
+/* tests/sim/everything/voters.c: votes of the metadata quorum pass to a node that the list of voters lacks, and back.
+ *
+ * During the faults, a listed voter is cordoned and uncordoned. After them, while the clients still run, that voter loses its disk, and
+ * `weir cluster replace` is killed and repeated until it succeeds. Then the node joins again.
+ *
+ * CHECKED  The quorum never shrinks. The replaced node has no vote, replica or registration. In the end, the listed nodes vote,
+ *          except for a cordoned one.
+ */
+#include "broker/core/node.h"
+#include "broker/image/broker_loads.h"
+#include "broker/image/cordon.h"
+#include "broker/metadata/metadata_internal.h"
+#include "tests/sim/command.h"
+#include "tests/sim/everything/replicas.h"
+
+enum { CORDON_PERCENT = 12, KILLS = 2, REQUESTS_MAX = 250, TRIES_MAX = 60 };
+
+struct replacement {
+    struct command how;
+    int replaced;     /* not broker 0, from which clients bootstrap */
+    bool loses_disks; /* a voter with a new disk has no vote for a while */
+};
+
+static void draw(struct world *w, void *state)
+{
+    struct replacement *v = state;
+
+    /* The balancer's part may drain one of the two substitutes. */
+    w->cluster.count = MAX(w->cluster.count, CLUSTER_VOTERS_MAX + 2);
+    v->replaced = 1 + (int)world_below(w, CLUSTER_VOTERS_MAX - 1);
+    v->loses_disks = world_has(w, "new_disks");
+}
+
+static void set_up(struct world *w, void *state)
+{
+    ((struct replacement *)state)->how =
+        (struct command){.machine = sim_node_add(w->sim, "10.0.6.20"),
+                         .arena = &w->scratch,
+                         .user = world_user(w, WORLD_ADMIN)};
+}
+
+/* Returns a bit for each voter. Returns 0 if there is no controller, or if the members are changing. */
+static uint32_t settled_voters(const struct world *w)
+{
+    for (int b = 0; b < w->cluster.count; b++) {
+        const struct core *zero =
+            world_is_up(w, b) ? node_core(w->cluster.brokers[b].node, 0) : NULL;
+        struct replica_member members[REPLICA_COUNT_MAX];
+        bool is_settled = false;
+        uint32_t voters = 0;
+
+        if (zero == NULL || zero->metadata == NULL || !metadata_decides(zero)) {
+            continue;
+        }
+        for (int i = replica_members(&zero->metadata->replica, members, &is_settled); i > 0; i--) {
+            voters |= members[i - 1].voter ? 1U << replica_node(members[i - 1].id) : 0;
+        }
+        return is_settled ? voters : 0;
+    }
+    return 0;
+}
+
+static void watch(struct world *w, void *state)
+{
+    const int count = __builtin_popcount(settled_voters(w));
+
+    SCENARIO_CHECK(count == 0 || count >= CLUSTER_VOTERS_MAX -
+                                              ((const struct replacement *)state)->loses_disks,
+                   "the metadata quorum has only %d voters", count);
+}
+
+static struct command_result weir(struct world *w, struct replacement *v, const char *line,
+                                  uint32_t dies_at)
+{
+    v->how.dies_at = dies_at;
+    return command_run(&v->how, "%s --timeout 2 -b %s", line, w->cluster.voters[0].at.host);
+}
+
+static void insist(struct world *w, struct replacement *v, const char *line)
+{
+    struct command_result r;
+
+    for (int i = 0; (r = weir(w, v, line, 0)).status != 0; i++) {
+        SCENARIO_CHECK(i < TRIES_MAX, "without faults, '%s' fails: %s", line, r.err);
+        sim_run_for(w->sim, SECOND_US);
+    }
+}
+
+static const char *cordon_line(struct world *w, const struct replacement *v, bool cordons)
+{
+    return world_text(w, "config %s --broker %d",
+                      cordons ? "set cordoned.log.dirs=*" : "unset cordoned.log.dirs", v->replaced);
+}
+
+static void act(struct world *w, void *state)
+{
+    const struct image *image = replicas_image(w);
+    struct replacement *v = state;
+
+    if (image != NULL && world_chance(w, CORDON_PERCENT)) {
+        (void)weir(w, v, cordon_line(w, v, !cordon_is_set(image, v->replaced)), 0);
+    }
+}
+
+static void calm(struct world *w, void *state)
+{
+    insist(w, state, cordon_line(w, state, false));
+}
+
+static void replace(struct world *w, struct replacement *v)
+{
+    const char *line = world_text(w, "cluster replace %d --yes", v->replaced);
+
+    for (int i = 0; i < KILLS; i++) {
+        (void)weir(w, v, line, 1 + (uint32_t)world_below(w, REQUESTS_MAX));
+    }
+    insist(w, v, line);
+    const struct image *image = replicas_image(w);
+
+    SCENARIO_CHECK(image_broker_find(image, v->replaced) == NULL &&
+                       broker_replica_count(image, v->replaced) == 0 &&
+                       (settled_voters(w) >> v->replaced & 1) == 0,
+                   "broker %d is replaced, but has a registration, replicas or a vote",
+                   v->replaced);
+}
+
+/* The balancer's part has paused the balancer, and expects it to end so. */
+static void quiet(struct world *w, void *state)
+{
+    struct replacement *v = state;
+    struct sim_node *machine = w->cluster.brokers[v->replaced].machine;
+
+    if (!image_allows(replicas_image(w), FEATURE_LEVEL_6)) {
+        return;
+    }
+    replicas_await_ready(w);
+    sim_note(w->sim, "broker %d is lost", v->replaced);
+    sim_node_power_off(machine);
+    cluster_stage_down(&w->cluster, v->replaced);
+    sim_disk_wipe(world_disk(w, v->replaced));
+    insist(w, v, "balancer resume");
+    replace(w, v);
+    insist(w, v, "balancer pause");
+    (void)sim_node_restart(machine);
+    SCENARIO_CHECK(cluster_stage_up(&w->cluster, v->replaced), "the replaced node does not start");
+    replicas_await_ready(w);
+}
+
+static const char *pending(struct world *w, void *state)
+{
+    const struct image *image = replicas_image(w);
+    const uint32_t voters = settled_voters(w);
+
+    (void)state;
+    for (int b = 0; b < w->cluster.count; b++) {
+        const bool votes = (voters >> b & 1) != 0;
+        const bool is_excused = cordon_is_set(image, b) && image_allows(image, FEATURE_LEVEL_6);
+
+        if (is_excused ? votes : !votes && b < CLUSTER_VOTERS_MAX) {
+            return world_text(w, "broker %d has %s vote", b, votes ? "a" : "no");
+        }
+    }
+    return __builtin_popcount(voters) == CLUSTER_VOTERS_MAX ? NULL
+                                                            : "the number of voters is wrong";
+}
+
+const struct part voters_part = {.state_bytes = sizeof(struct replacement),
+                                 .draw = draw,
+                                 .set_up = set_up,
+                                 .act = act,
+                                 .watch = watch,
+                                 .calm = calm,
+                                 .quiet = quiet,
+                                 .pending = pending};
