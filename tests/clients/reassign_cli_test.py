@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """Drains, replication factor, throttled and cancelled reassignments and preferred leader election, on three nodes."""
+import os
 import re
 import signal
+import tempfile
 
-from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, retry, rows, weir
+from acl_cluster import AUTHORIZER
+from cli import DENIED, INTERRUPTED, NOT_FOUND, PARTLY, REFUSED, USAGE, Running, attempt, command, retry, rows, weir
 from cluster import Cluster, create
-from node import WAIT_S, Tests, until
+from node import WAIT_S, Node, Tests, until
 
 
 def partitions(at, topic):
@@ -104,11 +107,13 @@ def a_drain_is_interrupted_and_repeated(cluster, has_balancer):
         with start_slowly() as cancelled:
             until(is_moving, "the move")
             until(lambda: "node 3 is leaving" in weir(at, "balancer", "status")[0], "the reason")
+            until(lambda: re.search(r"[5-7]\.\d MiB to copy", cancelled.errors()), "the progress of the throttled copy")
             assert rows(at, "balancer", "cancel", "3")[0]["reverted_moves"] > 0
             assert cancelled.process.wait(WAIT_S) == REFUSED and "was cancelled" in cancelled.errors(), cancelled.errors()
         until(lambda: not is_moving(), "the reverted move")
     else:
         assert "no balancer" in weir(at, "balancer", "status", expect=REFUSED)[1]
+        assert rows(at, "balancer", "pause") == rows(at, "balancer", "resume") == [{"result": "no balancer"}]
     with start_slowly() as interrupted:
         until(is_moving, "the move")
         assert interrupted.stop() == INTERRUPTED and "continue" in interrupted.errors(), interrupted.errors()
@@ -116,6 +121,70 @@ def a_drain_is_interrupted_and_repeated(cluster, has_balancer):
     assert (sorted(moved["from"]), sorted(moved["to"]), moved["result"]) == ([1, 3], [1, 2], "moved"), moved
     assert [sorted(p["replicas"]) for p in partitions(at, "drained")] == [[1, 2]] * 2
     assert rows(at, "cluster", "add", "3", "--yes")
+
+
+def a_plan_from_outdated_metadata_changes_no_replication_factor(cluster):
+    """Partition 0 holds up the first 50 moves, while the last partition changes."""
+    at, drain = cluster.members[0].at, ("cluster", "drain", "3", "--yes")
+    weir(at, "topic", "delete", "drained", "--yes")
+    weir(at, "topic", "create", "wide", "-p", "102", "-r", "2")
+    weir(at, "partition", "move", "wide", "--onto", "1,3")
+    weir(at, "produce", "wide", "-p", "0", stdin=("x" * 9999 + "\n") * 800)
+    weir(at, "config", "set", "weir.fill.rate=1KiB")
+    with Running(command(at, *drain)) as interrupted:
+        until(lambda: 2 in partitions(at, "wide")[0]["replicas"], "the first moves")
+        assert interrupted.stop() == INTERRUPTED and "52 of 102 moves have not started" in interrupted.errors(), interrupted.errors()
+    with Running(command(at, *drain, "--throttle", "2KiB")) as outdated:
+        until(lambda: len(throttles(at, "wide")) == 8, "the plan")
+        weir(at, "partition", "move", "wide", "-p", "101", "--onto", "1")
+        weir(at, "config", "unset", "weir.fill.rate")
+        for node in "123":
+            weir(at, "config", "unset", "--broker", node, "leader.replication.throttled.rate", "follower.replication.throttled.rate")
+        assert outdated.process.wait(WAIT_S) == PARTLY, outdated.errors()
+    assert partitions(at, "wide")[101]["replicas"] == [1]
+
+
+def hidden_replicas_keep_a_node_from_being_removed(level):
+    with Cluster().set(AUTHORIZER, "allow.everyone.if.no.acl.found=true", f"weir.feature.level.max={level}") as cluster:
+        at = cluster.members[0].at
+        create(cluster, "hidden")
+        retry(at, "acl", "add", "*", "--deny", "--operation", "All", "-t", "*")
+        until(lambda: not any(rows(member.at, "topic", "list") for member in cluster.members), "the denial")
+        status, message = (DENIED, "may not describe topic") if level == 4 else (REFUSED, "replicas")
+        assert message in weir(at, "cluster", "drain", "3", "--yes", expect=status)[1]
+        assert message in weir(at, "cluster", "remove", "3", expect=status)[1]
+
+
+def what_is_created_during_a_move_gets_the_topics_factor(store):
+    """Metadata lists two replicas while the only one moves."""
+    def factors(topic, at):
+        return [len(p["replicas"]) for p in partitions(at, topic)]
+
+    with Node() as source, Cluster().set(f"weir.remote.url=file://{store}", "weir.link.sync.interval.ms=200") as cluster:
+        at = cluster.members[0].at
+        create(cluster, "ready")
+        weir(source.at, "topic", "create", "mirror", "-p", "1")
+        retry(at, "link", "create", "link", "--source", source.at)
+        weir(at, "topic", "create", "own", "-p", "1", "-r", "1")
+        for topic in "mirror", "own":
+            retry(at, "partition", "move", topic, "--onto", "1")
+        cluster.members[2].stop()
+        for topic in "mirror", "own":
+            with Running(command(at, "partition", "move", topic, "--onto", "3")):
+                until(lambda t=topic: factors(t, at) == [2], "the move")
+        weir(at, "topic", "create", "like", "--like", "own")
+        weir(at, "topic", "add-partitions", "own", "2")
+        weir(source.at, "topic", "add-partitions", "mirror", "2")
+        until(lambda: len(factors("mirror", at) + factors("own", at)) == 4, "the new partitions")
+        assert [factors(topic, at) for topic in ("like", "own", "mirror")] == [[1], [2, 1], [2, 1]]
+
+        weir(at, "topic", "alter", "own", "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0")
+        weir(at, "produce", "own", "-p", "0", "record")
+        until(lambda: '"remote_end":1' in attempt(at, "topic", "describe", "own", "-o", "json").stdout, "the upload")
+    with Cluster().set(f"weir.remote.url=file://{store}") as restored:
+        create(restored, "ready")
+        retry(restored.at, "remote", "restore", "own", "--read-only")
+        assert set(factors("own", restored.at)) == {1}
 
 
 def main():
@@ -131,6 +200,12 @@ def main():
     with older:
         create(older, "ready")
         tests.test(a_drain_is_interrupted_and_repeated, older, False)
+        tests.test(a_plan_from_outdated_metadata_changes_no_replication_factor, older)
+    for level in 4, -1:
+        tests.test(hidden_replicas_keep_a_node_from_being_removed, level)
+    if os.environ.get("WEIR_DEPTH") in ("ci", "thorough"):
+        with tempfile.TemporaryDirectory() as store:
+            tests.test(what_is_created_during_a_move_gets_the_topics_factor, store)
     tests.end()
 
 

@@ -74,7 +74,7 @@ static const struct {
                   "acks=all is refused as soon as one node stops, because min.insync.replicas "
                   "requires every replica",
                   "add a replica, or lower the setting with 'weir topic alter TOPIC -c "
-                  "min.insync.replicas=2'"},
+                  "min.insync.replicas=2'. If it is intended, add --skip spare"},
 };
 
 static int32_t replicas_up(const struct cluster_nodes *n,

@@ -56,17 +56,21 @@ static void warn_of_full_disks(const struct cli *c, const struct alter_balancer_
     }
 }
 
-static int take_moves(struct cli *c, const struct alter_balancer_response *rs,
-                      struct move_plan *out)
+static int take_moves(struct cli *c, struct intent *intent)
 {
+    const struct alter_balancer_response *rs = &intent->preview;
+    struct move_plan *out = &intent->plan;
+
     *out = (struct move_plan){ARENA_ARRAY(c->arena, struct move, rs->moves.len), rs->moves.len};
     if (out->at == NULL) {
         return cli_no_memory(c);
     }
     for (int32_t i = 0; i < out->count; i++) {
         const struct alter_balancer_response_move *m = &rs->moves.at[i];
+        const bool keeps_factor =
+            intent->request.action != BALANCER_SET_FACTOR && m->from.len == m->to.len;
 
-        out->at[i] = (struct move){m->topic, m->partition, m->from, m->to, m->reason};
+        out->at[i] = (struct move){m->topic, m->partition, m->from, m->to, m->reason, keeps_factor};
     }
     return CLI_OK;
 }
@@ -94,7 +98,7 @@ int intent_plan(struct cli *c, struct intent *i)
         return CLI_REFUSED;
     }
     warn_of_full_disks(c, preview);
-    return take_moves(c, preview, &i->plan);
+    return take_moves(c, i);
 }
 
 static int print_plan(struct cli *c, const struct intent *i)

@@ -1,7 +1,8 @@
 /* tools/admin/local_plan.c: builds the planner's snapshot from Kafka's requests, and converts its plan.
  *
  * RUNNING  Metadata lists the old and the new replicas of a moving partition together, which must not be taken for its replication
- *          factor. So the running moves are listed both before and after the metadata is read.
+ *          factor. So the running moves are listed both before and after the metadata is read. If the metadata lags even
+ *          more, the controller refuses the move (move.keeps_factor).
  * DOWN     No node counts as lost: only the node that is being drained gives up its replicas.
  */
 #include "tools/admin/local_plan.h"
@@ -11,6 +12,7 @@
 #include "broker/replica/replica_id.h"
 #include "tools/admin/cluster_sizes.h"
 #include "tools/admin/cordon.h"
+#include "tools/admin/hidden_topics.h"
 
 #include <stdlib.h>
 
@@ -252,6 +254,7 @@ int local_plan(struct cli *c, const struct alter_balancer_request *rq,
     struct planner_plan plan;
 
     CLI_TRY(take_snapshot(c, &s));
+    CLI_TRY(rq->action == BALANCER_DRAIN ? hidden_topics_refuse(c, &s.cluster) : CLI_OK);
     *out = (struct alter_balancer_response){
         .moves = alter_balancer_response_moves_new(c->arena, s.partition_count),
         .nodes = alter_balancer_response_nodes_new(c->arena, s.input.node_count)};

@@ -78,6 +78,24 @@ moves_find(const struct list_partition_reassignments_response_topics *now, struc
     return NULL;
 }
 
+/* Listing the moves needs a right on the cluster, so it is tried only if a replica is catching up. */
+int32_t moves_target_factor(struct cli *c, const struct metadata_response_topic *t)
+{
+    const struct metadata_response_partition *p = t->partitions.at;
+
+    if (t->partitions.len <= 0) {
+        return 0;
+    }
+    if (p->isr_nodes.len == p->replica_nodes.len) {
+        return p->replica_nodes.len;
+    }
+    const struct list_partition_reassignments_response_topics now = moves_now(c);
+    const struct list_partition_reassignments_response_partition *move =
+        moves_find(&now, t->name, p->partition_index);
+
+    return move == NULL ? p->replica_nodes.len : move->replicas.len - move->removing_replicas.len;
+}
+
 /* ---- submitting ---- */
 
 /* The moves must be grouped by topic. */
@@ -124,6 +142,9 @@ static int submit_moves(struct cli *c, struct portion *p)
     alter_partition_reassignments_request_init(&rq);
     rq.timeout_ms = (int32_t)MIN(client_timeout_ms(c->client), INT32_MAX);
     rq.topics = topics_of(c->arena, p);
+    rq.allow_replication_factor_change =
+        !p->moves[0].keeps_factor ||
+        client_version(c->client, CLIENT_ANY_BROKER, API_ALTER_PARTITION_REASSIGNMENTS) == 0;
     CLI_TRY(cli_call(c, API_ALTER_PARTITION_REASSIGNMENTS, &rq, &rs, "move"));
     CLI_TRY(cli_check_kafka(c, BYTES("move"), rs.error_code, rs.error_message));
     for (int32_t i = 0; i < rs.responses.len; i++) {
@@ -353,6 +374,17 @@ static int add_results(struct cli *c, struct cli_table *t, const struct portion 
     return failed;
 }
 
+/* A request keeps the replication factor of all its partitions, or of none. */
+static int32_t portion_size(const struct move *moves, int32_t left)
+{
+    int32_t count = 1;
+
+    while (count < MIN(left, MOVES_AT_ONCE) && moves[count].keeps_factor == moves[0].keeps_factor) {
+        count++;
+    }
+    return count;
+}
+
 static int run(struct cli *c, const struct move_plan *plan, bool cancels)
 {
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
@@ -364,7 +396,7 @@ static int run(struct cli *c, const struct move_plan *plan, bool cancels)
 
     while (exit == CLI_OK && done < plan->count) {
         struct portion p = {.moves = plan->at + done,
-                            .count = MIN(plan->count - done, MOVES_AT_ONCE),
+                            .count = portion_size(plan->at + done, plan->count - done),
                             .cancels = cancels};
         exit = submit_moves(c, &p);
         exit = exit == CLI_OK ? wait_for(c, &p, done, plan->count) : exit;

@@ -10,6 +10,8 @@ struct move {
     int32_t partition;
     struct int32_array from, to; /* node ids; the first is the preferred leader */
     struct bytes reason;         /* null if the user chose the move */
+    /* The controller is to refuse the move if it would change the replication factor. Kafka can do that from version 4.1. */
+    bool keeps_factor;
 };
 
 struct move_plan {
@@ -29,6 +31,8 @@ int moves_cancel(struct cli *c, const struct move_plan *plan);
 enum err moves_list(struct cli *c, struct list_partition_reassignments_response_topics *out);
 /* Like moves_list(), but returns an empty list on error. For display only. */
 struct list_partition_reassignments_response_topics moves_now(struct cli *c);
+/* Returns the number of replicas that the topic's first partition has once its running move, if any, has ended. */
+int32_t moves_target_factor(struct cli *c, const struct metadata_response_topic *t);
 /* Returns the partition's entry in `now`, or NULL if the partition is not being reassigned. */
 const struct list_partition_reassignments_response_partition *
 moves_find(const struct list_partition_reassignments_response_topics *now, struct bytes topic,

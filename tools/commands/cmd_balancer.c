@@ -24,23 +24,33 @@ static int alter(struct cli *c, enum balancer_action action, const char *result)
         .action = (int8_t)action, .node_id = -1, .topics = {c->arguments, c->argument_count}};
     struct alter_balancer_response rs;
 
-    CLI_TRY(balancer_connect(c));
     CLI_TRY(balancer_alter(c, &rq, &rs));
     return print_result(c, result);
 }
 
+/* Succeeds without a balancer, so that procedures such as a backup also work while an upgrade holds the feature level back. */
+static int alter_if_any(struct cli *c, enum balancer_action action, const char *result)
+{
+    bool exists = false;
+
+    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(cli_check(c, balancer_exists(c, &exists), "feature level"));
+    return exists ? alter(c, action, result) : print_result(c, "no balancer");
+}
+
 int command_balancer_pause(struct cli *c)
 {
-    return alter(c, BALANCER_PAUSE, "paused");
+    return alter_if_any(c, BALANCER_PAUSE, "paused");
 }
 
 int command_balancer_resume(struct cli *c)
 {
-    return alter(c, BALANCER_RESUME, "resumed");
+    return alter_if_any(c, BALANCER_RESUME, "resumed");
 }
 
 int command_balancer_unpin(struct cli *c)
 {
+    CLI_TRY(balancer_connect(c));
     return alter(c, BALANCER_UNPIN, "unpinned");
 }
 

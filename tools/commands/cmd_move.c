@@ -8,6 +8,7 @@
 #include "schema/unregister_broker.h"
 #include "tools/admin/cordon.h"
 #include "tools/admin/health.h"
+#include "tools/admin/hidden_topics.h"
 #include "tools/admin/intent.h"
 #include "tools/admin/move_throttle.h"
 
@@ -164,6 +165,25 @@ static int check_down(const struct cli *c, const struct cluster_node *node)
                                                node->id);
 }
 
+/* The balancer also counts the replicas of topics that this user may not describe. */
+static int check_empty(struct cli *c, const struct cluster_nodes *n,
+                       const struct cluster_node *node)
+{
+    const struct describe_balancer_response *d = NULL;
+
+    CLI_TRY(cli_check(c, balancer_describe_if_any(c, &d), "cannot count the node's replicas"));
+    const struct describe_balancer_response_node *counted = balancer_node(d, node->id);
+    const int32_t replicas = MAX(node->replicas, counted == NULL ? 0 : counted->replicas);
+
+    if (replicas > 0) {
+        return cli_fail(c, CLI_REFUSED,
+                        "node %d still has %d replica%s\n"
+                        "  'weir cluster drain %d' moves them to other nodes",
+                        node->id, replicas, replicas == 1 ? "" : "s", node->id);
+    }
+    return d == NULL ? hidden_topics_refuse(c, n) : CLI_OK;
+}
+
 int command_cluster_remove(struct cli *c)
 {
     struct unregister_broker_request rq = {0};
@@ -176,13 +196,7 @@ int command_cluster_remove(struct cli *c)
     if (leaving == NULL) {
         return cli_no_memory(c);
     }
-    if (leaving->replicas > 0) {
-        return cli_fail(c, CLI_REFUSED,
-                        "node %d still has %d replica%s\n"
-                        "  'weir cluster drain %d' moves them to other nodes",
-                        leaving->id, leaving->replicas, leaving->replicas == 1 ? "" : "s",
-                        leaving->id);
-    }
+    CLI_TRY(check_empty(c, &n, leaving));
     CLI_TRY(check_down(c, leaving));
     CLI_TRY(cli_call(c, API_UNREGISTER_BROKER, &rq, &rs, "remove"));
     CLI_TRY(cli_check_kafka(c, arena_format(c->arena, "node %d", leaving->id), rs.error_code,

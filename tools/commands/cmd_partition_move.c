@@ -84,11 +84,12 @@ static int plan_topic(struct cli *c, const struct int32_array *nodes, struct mov
             continue;
         }
         if (nodes != NULL) {
-            plan->at[plan->count++] = (struct move){topic.name, p->partition_index, old,
-                                                    rotated(c->arena, nodes, selected), BYTES_NULL};
+            plan->at[plan->count++] = (struct move){topic.name, p->partition_index,
+                                                    old,        rotated(c->arena, nodes, selected),
+                                                    BYTES_NULL, false};
         } else if (moving != NULL) {
-            plan->at[plan->count++] =
-                (struct move){topic.name, p->partition_index, moving->replicas, old, BYTES_NULL};
+            plan->at[plan->count++] = (struct move){
+                topic.name, p->partition_index, moving->replicas, old, BYTES_NULL, false};
         }
         selected++;
     }

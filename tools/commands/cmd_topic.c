@@ -11,6 +11,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/cluster_sizes.h"
 #include "tools/admin/configs.h"
+#include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli_page.h"
 #include "tools/cli/cli_pattern.h"
@@ -200,7 +201,7 @@ static int copy_settings(struct cli *c, struct create_topics_request_topic *to)
         to->num_partitions = original.partitions.len;
     }
     if (!cli_has(c, CLI_OPT_REPLICAS)) {
-        to->replication_factor = (int16_t)cluster_replicas(&original);
+        to->replication_factor = (int16_t)moves_target_factor(c, &original);
     }
     return CLI_OK;
 }
