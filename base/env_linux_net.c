@@ -377,6 +377,12 @@ static enum err net_send(struct env *e, int socket, const struct env_slice *slic
     return OK;
 }
 
+static void net_set_receive_threshold(struct env *e, int socket, uint32_t bytes)
+{
+    (void)e;
+    set_option(socket, SOL_SOCKET, SO_RCVLOWAT, (int)MAX(bytes, 1u));
+}
+
 static void net_close(struct env *e, int socket)
 {
     (void)e;
@@ -392,5 +398,6 @@ void env_linux_net_calls(struct env_vtable *v)
     v->connect_result = net_connect_result;
     v->receive = net_receive;
     v->send = net_send;
+    v->set_receive_threshold = net_set_receive_threshold;
     v->close_socket = net_close;
 }

@@ -115,6 +115,8 @@ struct connection {
         uint8_t *at;
         size_t from, len, bytes;
     } stash;
+    uint32_t receive_threshold;   /* as last given to env_set_receive_threshold() */
+    struct timer threshold_timer; /* pending while there is a threshold */
     int visit_requests;
     struct budget_waiter waiter;
     size_t granted;            /* budget it was given and has not used */

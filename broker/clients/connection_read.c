@@ -10,6 +10,8 @@
  *          so a silent connection holds no memory, and never more than one frame or 64 KiB of stash.
  * BUDGET   A frame is charged when its size is known, before memory for it exists. Who must wait for it
  *          stops reading, keeps what came with it as stash, and goes on when it is granted.
+ * WAKE-UPS A large frame arrives in many pieces, but is of no use until it is complete. So the socket gets a receive threshold, which
+ *          never exceeds the bytes that must still arrive. It expires soon, so that a slow sender does not seem idle or stalled.
  * OWNER    The connection's core.
  * FAILURE  A size that cannot be: the connection is refused. No memory: it ends.
  */
@@ -25,6 +27,10 @@ enum {
     SIZE_BYTES = 4,
     PASS_CHECK_US = 50 * 1000, /* between searches for waiting connections that may pass */
     FETCH_PRESSURE_US = 2 * 1000 * 1000,
+    THRESHOLD_BYTES_MIN = 32 << 10,
+    THRESHOLD_BYTES_MAX = 128 << 10,
+    THRESHOLD_US = 50 * 1000,
+    TLS_RECORD_BYTES = 16 << 10,
     RELEASES_PER_TURN = 64,
     FRAME_BYTES_MIN = 8,             /* API key, version, correlation id */
     ADMISSION_BYTES = EXCHANGE_BYTES /* what must be free before we read at all */
@@ -168,6 +174,7 @@ void connection_input_drop(struct connection *c)
     if (list_linked(&c->held_link)) {
         list_remove(&c->core->connections->held, &c->held_link);
     }
+    timer_wheel_cancel(&c->core->timers, &c->threshold_timer);
     budget_wait_cancel(b, &c->waiter);
     grant_return(c);
     stash_free(c);
@@ -356,11 +363,13 @@ static void receive_frame(struct connection *c)
     size_t left = CONNECTION_BYTES_PER_VISIT, got;
 
     while (f->have < f->size && left > 0) {
-        if (!receive(c, f->at + f->have, MIN(f->size - f->have, left), &got)) {
+        const size_t wanted = MIN(f->size - f->have, left);
+
+        if (!receive(c, f->at + f->have, wanted, &got)) {
             return;
         }
         f->have += got;
-        left -= got;
+        left = got < wanted ? 0 : left - got; /* after a short read, the socket is empty */
     }
     if (f->have == f->size) {
         struct connection_frame done = frame_take(c);
@@ -428,12 +437,42 @@ static void receive_some(struct connection *c)
     keep_rest(c, take_frames(c, in));
 }
 
+static void threshold_expired(struct timer *t)
+{
+    struct connection *c = CONTAINER_OF(t, struct connection, threshold_timer);
+
+    c->receive_threshold = 0;
+    env_set_receive_threshold(c->core->env, c->transport.socket, 0);
+}
+
+/* TLS may already have taken most of one record from the socket. If it holds more, the connection reads on without the poller. */
+static void update_threshold(struct connection *c)
+{
+    const size_t missing = c->frame.size - c->frame.have;
+    const size_t taken = c->transport.tls != NULL ? TLS_RECORD_BYTES : 0;
+    const uint32_t bytes = missing < taken + THRESHOLD_BYTES_MIN
+                               ? 0
+                               : (uint32_t)MIN(missing - taken, (size_t)THRESHOLD_BYTES_MAX);
+
+    if (bytes == c->receive_threshold || !c->open) {
+        return;
+    }
+    c->receive_threshold = bytes;
+    env_set_receive_threshold(c->core->env, c->transport.socket, bytes);
+    timer_wheel_cancel(&c->core->timers, &c->threshold_timer);
+    if (bytes > 0) {
+        c->threshold_timer.fire = threshold_expired;
+        core_timer(c->core, &c->threshold_timer, THRESHOLD_US);
+    }
+}
+
 void connection_receive(struct connection *c)
 {
     if (hold(c)) {
         return;
     }
     receive_some(c);
+    update_threshold(c);
     if (transport_has_buffered(&c->transport) && connection_may_read(c)) {
         connection_resume(c);
     }

@@ -120,6 +120,7 @@ const struct env_vtable sim_vtable = {
     .connect_result = sim_env_connect_result,
     .receive = sim_env_receive,
     .send = sim_env_send,
+    .set_receive_threshold = sim_env_set_receive_threshold,
     .close_socket = sim_env_close_socket,
     .poller_new = sim_env_poller_new,
     .poller_free = sim_env_poller_free,

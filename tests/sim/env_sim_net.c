@@ -57,7 +57,9 @@ uint32_t sim_socket_ready(const struct sim_socket *s)
         return ENV_READABLE | ENV_WRITABLE;
     }
     const struct sim_pipe *in = sim_end_in(end);
-    ready |= in->delivered > 0 || end->peer_finished ? ENV_READABLE : 0;
+    const uint32_t threshold = MAX(MIN(s->receive_threshold, in->cap / 2), 1u);
+
+    ready |= in->delivered >= threshold || end->peer_finished ? ENV_READABLE : 0;
     ready |= sim_pipe_free_bytes(sim_end_out(end)) > 0 ? ENV_WRITABLE : 0;
     return ready;
 }
@@ -246,6 +248,18 @@ enum err sim_env_receive(struct env *e, int socket, void *to, size_t len, size_t
     sim_pipe_read(end, n);
     *got = n;
     return OK;
+}
+
+void sim_env_set_receive_threshold(struct env *e, int socket, uint32_t bytes)
+{
+    struct sim_process *p = sim_process_of(e);
+
+    if (alive(p) == OK) {
+        struct sim_socket *s = socket_at(p, socket);
+
+        s->receive_threshold = bytes;
+        sim_socket_stir(s);
+    }
 }
 
 /* Copies up to `room` bytes of the slices behind what the pipe holds. */

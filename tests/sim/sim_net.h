@@ -37,6 +37,7 @@ struct sim_socket {
     struct list_link link; /* listener: in the process's list */
     struct list backlog;
     uint16_t port;
+    uint32_t receive_threshold; /* bytes; 0: none */
 };
 
 /* What the socket is ready for, enum env_interest. */

@@ -239,6 +239,46 @@ TEST(a_large_frame_has_memory_of_its_own)
     engine_stop(&e);
 }
 
+TEST(a_large_frame_is_read_in_large_pieces_and_answered_without_delay)
+{
+    enum { PIECES = 100, PIECE_BYTES = 4000, GAP_US = 200, PROMPT_US = 5000 };
+    struct engine e = engine_start(arena, &(struct engine_options){0});
+    struct client c = client_connect(&e);
+    struct bytes frame = engine_produce_frame(&e, 1, -1, PIECES * PIECE_BYTES);
+
+    for (size_t at = 0; at < frame.len; at += PIECE_BYTES) {
+        client_send(&c, bytes_slice(frame, at, PIECE_BYTES));
+        engine_run(&e, GAP_US);
+    }
+    engine_run(&e, PROMPT_US);
+    CHECK_EQ(client_replies(&c), 1);
+    CHECK(engine_stats(&e)->receives < PIECES / 3);
+    client_send(&c, engine_now(&e, 2));
+    engine_run(&e, PROMPT_US);
+    CHECK_EQ(client_replies(&c), 2);
+    client_close(&c);
+    engine_stop(&e);
+}
+
+TEST(the_progress_and_the_end_of_a_slow_sender_are_noticed)
+{
+    struct engine e = engine_start(arena, &(struct engine_options){0});
+    struct client c = client_connect(&e);
+    struct bytes frame = engine_produce_frame(&e, 1, -1, MIB);
+
+    for (size_t at = 0; at < 1000; at += 100) {
+        client_send(&c, bytes_slice(frame, at, 100));
+        engine_run(&e, SECOND_US);
+        CHECK_EQ(engine_stats(&e)->bytes_in, at + 100);
+    }
+    client_send(&c, bytes_slice(frame, 1000, 100));
+    engine_run(&e, 2000);
+    client_close(&c);
+    engine_run(&e, SECOND_US);
+    check_all_gone(&e);
+    engine_stop(&e);
+}
+
 TEST(a_client_that_takes_no_replies_is_not_read_for_long)
 {
     struct engine e = engine_start(arena, &(struct engine_options){0});

@@ -84,6 +84,21 @@ TEST(a_connection_knows_both_its_ends)
     close_pair(&c);
 }
 
+TEST(removing_a_receive_threshold_reports_the_waiting_bytes)
+{
+    struct pair c = connect_pair("127.0.0.1", "127.0.0.1");
+    struct env_event events[EVENTS];
+
+    CHECK_OK(env_watch(c.env, c.poller, c.server, ENV_READABLE, &c));
+    env_set_receive_threshold(c.env, c.server, 100);
+    send_all(&c, c.client, BYTES("few"));
+    CHECK_EQ(env_poll(c.env, c.poller, events, EVENTS, 1000), 0);
+    env_set_receive_threshold(c.env, c.server, 0);
+    CHECK_EQ(env_poll(c.env, c.poller, events, EVENTS, POLL_US), 1);
+    env_unwatch(c.env, c.poller, c.server);
+    close_pair(&c);
+}
+
 TEST(a_listener_at_no_address_is_reached_over_ipv4_and_shows_it_so)
 {
     struct pair c = connect_pair("", "127.0.0.1");
