@@ -14,6 +14,9 @@
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_start.h"
 
+/* A commit proves only that no successor has loaded the state yet. So it replaces a majority's confirmation only this soon after one. */
+enum { CONFIRMED_US = 10 * US_PER_MS };
+
 /* Like share_leader_get(), but also checks the feature level if the call uses receipts. */
 static enum kafka_error leader_for(struct partition *p, bool uses_receipts,
                                    struct share_leader **out)
@@ -166,9 +169,9 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
         partition_op_finish(op);
         return;
     }
-    part->on_partition.ack_proves_leadership = sp->state.wants_save &&
-                                               part->result.ack_error == KAFKA_NONE &&
-                                               replica_is_replicated(&p->replica);
+    part->on_partition.ack_proves_leadership =
+        sp->state.wants_save && p->core->now_us - l->confirmed_us < CONFIRMED_US &&
+        part->result.ack_error == KAFKA_NONE && replica_is_replicated(&p->replica);
     part->on_partition.ack_waiter.done = acknowledged;
     share_leader_await(l, &part->on_partition.ack_waiter);
 }
@@ -285,7 +288,11 @@ static size_t ready_bytes(struct share_partition *sp, size_t enough)
 static void confirmed(struct replica_confirmation *c, bool leads)
 {
     struct share_part *part = CONTAINER_OF(c, struct share_part, on_partition.confirmation);
+    struct share_leader *l = leads ? share_leader_active(part->acquire_op.at) : NULL;
 
+    if (l != NULL) {
+        l->confirmed_us = l->partition->core->now_us;
+    }
     if (!leads) {
         part->result.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         part->attempt.record_count = 0;

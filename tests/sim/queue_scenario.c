@@ -19,13 +19,14 @@ enum {
 static const char *const broker_settings[] = {QUEUE_BROKER_SETTINGS, NULL};
 
 /* The caller may set the stage's ledger.is_calm and dead_replicas first. */
-static void begin(struct queue_stage *q, struct scenario_run *run, int brokers)
+static void begin_with(struct queue_stage *q, struct scenario_run *run, int brokers,
+                       const char *const *settings)
 {
     const struct sim_profile drawn = *sim_profile_of(run->sim);
     const uint64_t bits = run->seed;
 
     q->cluster = ARENA_NEW(run->arena, struct cluster_stage);
-    *q->cluster = (struct cluster_stage){.run = run, .count = brokers, .settings = broker_settings};
+    *q->cluster = (struct cluster_stage){.run = run, .count = brokers, .settings = settings};
     q->admin = q->owner = script_client_begin(q->cluster);
     q->replicas = brokers;
     q->pause_us_max = q->ledger.is_calm ? SECOND_US / 4 : 2 * SECOND_US;
@@ -42,6 +43,11 @@ static void begin(struct queue_stage *q, struct scenario_run *run, int brokers)
     if (!q->ledger.is_calm) {
         sim_profile_set(run->sim, &drawn);
     }
+}
+
+static void begin(struct queue_stage *q, struct scenario_run *run, int brokers)
+{
+    begin_with(q, run, brokers, broker_settings);
 }
 
 static void wait_until_drained(struct queue_stage *q)
@@ -84,6 +90,39 @@ SCENARIO(a_queue_gives_each_job_to_one_worker, SIM_FEW_SEEDS)
 
     *q = (struct queue_stage){.ledger.is_calm = true};
     begin(q, run, draw_brokers(run));
+    finish(q);
+}
+
+/* The state topic has one replica, so an isolated leader may still commit acknowledgements. Its successor would know stored locks. */
+SCENARIO(a_queue_leader_without_a_majority_delivers_nothing, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {QUEUE_BROKER_SETTINGS,
+                                           "share.coordinator.state.topic.replication.factor",
+                                           "1",
+                                           "share.coordinator.state.topic.min.isr",
+                                           "1",
+                                           NULL};
+    struct queue_stage *q = ARENA_NEW(run->arena, struct queue_stage);
+
+    *q = (struct queue_stage){.ledger.is_calm = true};
+    begin_with(q, run, 3, settings);
+    q->ledger.is_calm = false;
+    for (int round = 0; round < TROUBLE_SECONDS && !q->stores_locks; round++) {
+        sim_run_for(run->sim, SECOND_US / 2);
+        const uint64_t cut_us = sim_now(run->sim);
+
+        for (int i = 0; i < 3; i++) {
+            sim_net_cut_both(q->cluster->brokers[i].machine,
+                             q->cluster->brokers[(i + 1) % 3].machine);
+        }
+        sim_run_for(run->sim, SECOND_US / 4);
+        for (int i = 0; i < QUEUE_PARTITIONS * JOBS; i++) {
+            SCENARIO_CHECK(q->ledger.jobs[i / JOBS][i % JOBS].fetch_sent_us <=
+                               cut_us + SECOND_US / 50,
+                           "an isolated leader has delivered job %d/%d", i / JOBS, i % JOBS);
+        }
+        sim_net_heal_all(run->sim);
+    }
     finish(q);
 }
 
