@@ -39,6 +39,7 @@ struct remote_import {
     struct forgotten omitted; /* the uploaded batches that last_batches lacks */
     int64_t
         untimed_end; /* the timestamps of the objects below this offset must be added to `omitted` */
+    int64_t skew_ms;        /* how far the clients' timestamps are ahead of the objects' */
     int64_t sequences_from; /* objects from this offset on are searched for last_batches */
     bool may_be_foreign;    /* another cluster may have uploaded those objects */
     ARRAY_OF(struct batch_end_transaction) open; /* the transactions without a marker so far */

@@ -22,6 +22,7 @@
 enum {
     SEARCH_BYTES_MAX = 1 << 30,
     RESTORE_SEARCH_BYTES_MAX = 64 << 20, /* a restore searches every partition */
+    UNREPORTED_SKEW_MS = 2000,           /* a manifest reports only clocks that are further ahead */
     BATCHES_MAX = REMOTE_MANIFEST_BATCHES_MAX,
 };
 
@@ -53,7 +54,7 @@ static int64_t latest_timestamp(const struct remote_import *im, int64_t end)
     for (size_t i = 0; i < im->list.count && im->list.at[i].summary.base_offset < end; i++) {
         latest = MAX(latest, im->list.at[i].summary.max_timestamp);
     }
-    return latest;
+    return MIN(latest, INT64_MAX - im->skew_ms) + im->skew_ms;
 }
 
 static void omit(struct remote_import *im, int64_t id_max, int64_t end)
@@ -139,6 +140,10 @@ static bool visit(struct remote_scan *scan, const struct batch *b)
     struct remote_import *im = import_at(&scan->job, IMPORT_FINDING_PRODUCERS);
     const struct batch_header *h = &b->header;
 
+    if (batch_has_producer(h) && h->max_timestamp >= 0 && h->base_timestamp > h->max_timestamp &&
+        (h->attributes & (BATCH_LOG_APPEND_TIME | BATCH_DELETE_HORIZON)) == BATCH_LOG_APPEND_TIME) {
+        im->skew_ms = MAX(im->skew_ms, h->base_timestamp - h->max_timestamp);
+    }
     if (!batch_is_transactional(h)) {
         add_batch(im,
                   (struct producer_batch){h->producer_id, h->base_offset, h->base_sequence,
@@ -178,7 +183,8 @@ static enum err add_omitted(struct remote_import *im, int64_t *offset, int64_t e
     struct bytes batch = {room, sizeof(room)};
     struct batch_header h;
 
-    if (im->omitted.end <= *offset || *offset >= end) {
+    if (im->omitted.end <= *offset || *offset >= end ||
+        (im->omitted.id_max < 0 && !im->omitted.has_copies)) {
         return OK;
     }
     batch_empty_write(room, *offset, *offset + 1);
@@ -205,6 +211,7 @@ void uploaded_sequences_find(struct remote_import *im, remote_step *done)
     im->step = IMPORT_FINDING_PRODUCERS;
     im->after_step = done;
     im->sequences_from = im->common_end;
+    im->skew_ms = p->settings.log_append_time ? UNREPORTED_SKEW_MS : 0;
     im->may_be_foreign =
         j->folder->reclaim_term != 0 || !tiered_log_is_owned(j->log) ||
         im->common_end < image_restored_end(j->image, p->key.topic_id, p->key.partition);
@@ -232,13 +239,15 @@ static void manifest_read(struct remote_job *j)
         return;
     }
     im->may_be_foreign |= is_usable && !bytes_equal(m.cluster_id, image_cluster_id(j->image));
-    if (is_usable &&
-        (m.producers.at != NULL ||
-         m.range.producer_id_max < (im->may_be_foreign ? PRODUCER_ID_RANDOM_MIN : 0))) {
+    /* Ambiguous producers need only a bound on their timestamps. With LogAppendTime, only their batches have those. */
+    const bool skips_ambiguous = im->may_be_foreign && !j->log->partition->settings.log_append_time;
+
+    if (is_usable && (m.producers.at != NULL ||
+                      m.range.producer_id_max < (skips_ambiguous ? PRODUCER_ID_RANDOM_MIN : 0))) {
+        forgotten_add(&im->omitted, remote_manifest_omitted(&m));
         while (im->err == OK && remote_manifest_next_batch(&m.producers, &b)) {
             add_batch(im, b, m.range.end);
         }
-        forgotten_add(&im->omitted, remote_manifest_omitted(&m));
         omit_ambiguous(im, m.producers.at == NULL ? m.range.producer_id_max : -1, m.range.end);
         im->sequences_from = MAX(im->sequences_from, m.range.end);
     }
@@ -258,6 +267,10 @@ static void search_objects(struct remote_import *im)
     if (im->entry > first) {
         const int64_t end = im->list.at[im->entry].summary.base_offset;
 
+        /* Only the unread batches have the clients' timestamps. */
+        if (p->settings.log_append_time) {
+            im->omitted.timestamp_max = INT64_MAX;
+        }
         omit(im, im->state.range.producer_id_max, end);
         omit(im, MIN(im->state.range.producer_id_max, COPY_RANGE_PRODUCER_MIN - 1), end);
         log_warn(

@@ -460,6 +460,10 @@ enum err producers_last_batches(const struct producers *p, int64_t end, size_t c
     struct listing l = {end, count_max, out, omitted};
 
     *omitted = p->forgotten;
+    if (p->skew_ms > 0) { /* the list has no timestamps, and its reader may have to omit more */
+        forgotten_add(omitted,
+                      forgotten_producer(-1, end, producers_client_time(p, p->skew_seen_ms), 0));
+    }
     /* The marks of copies come first, because they are needed much longer. */
     for (int copies = 1; copies >= 0; copies--) {
         for (const struct list_link *link = p->by_age.head.prev; link != &p->by_age.head;

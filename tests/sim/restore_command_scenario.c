@@ -143,3 +143,28 @@ SCENARIO(restore_and_reclaim_recognize_retries_but_no_other_producer, SIM_FEW_SE
     SCENARIO_CHECK(send_as(s, 0) >= acked_end(s), "a new batch is dropped after the reclaim");
     end(s);
 }
+
+/* The objects' timestamps are the broker's, and the client's clock is a day ahead. */
+SCENARIO(restore_refuses_a_retry_from_a_clock_that_is_ahead, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+    struct command how = terminal(s);
+    const struct script_producer ahead = {
+        .topic = TIERED_TOPIC, .timestamp_ms = script_wall_ms(s->model.client) + 86400000};
+    const struct batch_builder_record record = {.value = BYTES("x")};
+
+    expect(&how, "config set --topic " TIERED_TOPIC " message.timestamp.type=LogAppendTime", NULL);
+    const int64_t id = new_producer_id(s);
+
+    (void)send_as(s, id);
+    WAIT(s, script_try_produce_as(s->model.client, &ahead, &record, 1).error == KAFKA_NONE);
+    archive(s, 1);
+    lose_cluster(s);
+    expect(&how, "remote restore --force " TIERED_TOPIC, NULL);
+    (void)send_as(s, id);
+    SCENARIO_CHECK(script_try_produce_as(s->model.client, &ahead, &record, 1).error ==
+                       KAFKA_NOT_ENOUGH_REPLICAS,
+                   "the retry is stored twice");
+    (void)send_as(s, new_producer_id(s));
+    end(s);
+}
