@@ -260,8 +260,8 @@ SCENARIO(bands_keep_the_ids_of_deleted_records_through_power_cuts_and_moves, SIM
 
     s.takes = false;
     s.has_short_segments = run->seed % 2 == 0;
+    s.replicas = 1;
     bands_stage_begin(&s, DEDUP);
-    script_reassign(s.client, &(struct script_topic){BANDS_TOPIC, 1, {0}, 1, {NULL}});
     bands_stage_run_for(&s, 4ULL * SECOND_US);
     int leader = script_leader(s.client, BANDS_TOPIC, 0);
 
@@ -276,6 +276,38 @@ SCENARIO(bands_keep_the_ids_of_deleted_records_through_power_cuts_and_moves, SIM
             sim_run_for(run->sim, SECOND_US / 10);
         }
     }
+    s.takes = true;
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
+}
+
+static void corrupt_first_block(const struct bands_stage *s, int broker, const char *path)
+{
+    (void)sim_disk_flip(sim_node_disk(s->cluster.brokers[broker].machine), path, 20, 1);
+}
+
+SCENARIO(bands_wait_for_the_only_replica_with_the_ids_of_deleted_records, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 3);
+
+    s.takes = false;
+    bands_stage_begin(&s, DEDUP);
+    bands_stage_run_for(&s, 4ULL * SECOND_US);
+    const int holder = script_leader(s.client, BANDS_TOPIC, 0);
+
+    delete_originals(&s, holder);
+    sim_run_for(run->sim, 2ULL * SECOND_US);
+    for (int i = 0; i < 3; i++) {
+        sim_node_power_off(s.cluster.brokers[i].machine);
+        cluster_stage_down(&s.cluster, i);
+        (void)sim_node_restart(s.cluster.brokers[i].machine);
+    }
+    for (int i = 1; i < 3; i++) {
+        (void)each_file(&s, (holder + i) % 3, ".lanes", corrupt_first_block);
+        SCENARIO_CHECK(cluster_stage_up(&s.cluster, (holder + i) % 3), "no restart");
+    }
+    sim_run_for(run->sim, 90ULL * SECOND_US);
+    SCENARIO_CHECK(cluster_stage_up(&s.cluster, holder), "no restart");
     s.takes = true;
     (void)bands_stage_finish(&s);
     bands_stage_end(&s);

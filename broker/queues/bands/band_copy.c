@@ -12,16 +12,18 @@
 #include "storage/plog_raft.h"
 
 enum {
-    PATIENCE_US = 60 * US_PER_S, /* how long a gap waits for a replica that does not answer */
-    SUCCESSOR_PATIENCE_US = 600 * US_PER_S,
+    PATIENCE_US =
+        60 * US_PER_S, /* how long a leader waits for a replica that answers without the ids */
+    SUCCESSOR_PATIENCE_US = 600 * US_PER_S, /* applies only if this index has failed */
     SUCCESSOR_POLL_US = 100 * US_PER_MS,
     SUCCESSOR_VALID_US = 10 * US_PER_S,
 };
 
+/* The request needs no feature level: it changes nothing, and an older node answers ERR_UNSUPPORTED. */
 static bool may_ask(const struct partition *p)
 {
     return p->settings.queue.dedup_ms > 0 && p->core->peers != NULL &&
-           replica_is_replicated(&p->replica) && image_allows(p->core->image, FEATURE_LEVEL_5);
+           replica_is_replicated(&p->replica);
 }
 
 /* The first offset that is neither indexed nor gone from the local log. */
@@ -39,6 +41,7 @@ void band_copy_start(struct band_index *x, int64_t empty_end)
         c->empty_end = empty_end;
         c->goal = c->source = 0;
         c->has_gap = c->should_retry = false;
+        c->silent_node = -1;
         c->progress_us = x->partition->core->now_us;
         core_chore_wake(&x->chore);
     }
@@ -107,6 +110,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     ASSERT(c->state == COPY_ASKING && x->state == BAND_INDEX_LOADED);
     core_chore_wake(&x->chore);
     if (e != OK || !band_reply_read(response, &reply)) {
+        c->silent_node = e == ERR_UNSUPPORTED ? c->silent_node : c->asked_node;
         next_source(c, e != ERR_UNSUPPORTED);
     } else if (reply.block.len == 0 && reply.end >= next_record(x) && reply.is_settled) {
         finish(x);
@@ -134,9 +138,36 @@ static int32_t find_source(const struct partition *p, struct band_copy *c)
         if (!is_self && peers_is_alive(p->core, node)) {
             return node;
         }
+        c->silent_node = is_self ? c->silent_node : node;
         next_source(c, !is_self);
     }
     return -1;
+}
+
+/* A leader waits for a silent replica for as long as a record may repeat one of the missing ids. */
+static bool leader_waits(struct band_index *x)
+{
+    const struct partition *p = x->partition;
+    const uint64_t now_us = p->core->now_us, waited_us = now_us - x->copy.progress_us;
+
+    if (waited_us < PATIENCE_US) {
+        return true;
+    }
+    if (x->copy.silent_node < 0 ||
+        (plog_start(p->log) == plog_end(p->log) &&
+         (int64_t)(waited_us / US_PER_MS) > p->settings.queue.dedup_ms)) {
+        return false;
+    }
+    if (now_us - x->warned_us >= PATIENCE_US) {
+        x->warned_us = now_us;
+        log_error(
+            "a queue delivers nothing until a replica sends the de-duplication ids of deleted "
+            "records",
+            "topic=%.*s partition=%d node=%d do=\"start that node; or accept repeats, and remove "
+            "its replica or set weir.queue.dedup.ms=0\"",
+            BYTES_ARG(p->topic), p->key.partition, x->copy.silent_node);
+    }
+    return true;
 }
 
 static void end_round(struct band_index *x)
@@ -145,8 +176,8 @@ static void end_round(struct band_index *x)
     struct band_copy *c = &x->copy;
 
     /* A follower delivers nothing, so it can wait for as long as it takes. */
-    if (c->has_gap && c->should_retry &&
-        (!p->replica.role.serving || p->core->now_us - c->progress_us < PATIENCE_US)) {
+    if (c->has_gap && c->should_retry && (!p->replica.role.serving || leader_waits(x))) {
+        c->silent_node = -1;
         c->source = 0;
         c->should_retry = false;
         band_index_wake_later(x);
@@ -179,6 +210,7 @@ static void ask(struct band_index *x)
         return;
     }
     c->state = COPY_ASKING;
+    c->asked_node = node;
     c->epoch = p->replica.role.epoch;
     c->call = (struct peer_call){.done = answered};
     band_peer_ask(p, node, x->table.end, &c->call);
@@ -277,7 +309,8 @@ bool band_copy_awaits_successor(struct band_index *x, int32_t node)
         c->successor.since_us = now_us;
     }
     c->successor.checked_us = now_us;
-    if (c->successor.is_ready || now_us - c->successor.since_us > SUCCESSOR_PATIENCE_US) {
+    if (c->successor.is_ready ||
+        (band_index_has_failed(x) && now_us - c->successor.since_us > SUCCESSOR_PATIENCE_US)) {
         return false;
     }
     if (!c->successor.is_asked && !timer_pending(&c->successor.timer)) {

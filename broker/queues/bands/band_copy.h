@@ -7,7 +7,7 @@
  *     IDLE --> READY --request--> ASKING --a block--> HOLDING --the local log has its records--> READY
  *                                        --no block--> READY for the next replica, or IDLE
  *
- * If no replica fills a gap in time, the index skips it and logs a warning. Everything runs on the partition's core.
+ * If all replicas answer and none fills a gap, the index skips it and logs a warning. Everything runs on the partition's core.
  */
 #pragma once
 
@@ -23,6 +23,8 @@ struct band_copy {
     int64_t goal;        /* the end of the source's index in its first response, or 0 */
     int32_t source;      /* an index into the partition's replicas */
     int32_t epoch;       /* the leader epoch of the request */
+    int32_t asked_node;
+    int32_t silent_node; /* a replica that has not answered in this round, or -1 */
     bool has_gap;
     bool should_retry; /* a replica of this round may know more later */
     uint64_t progress_us;
@@ -47,7 +49,7 @@ bool band_copy_start_at_hole(struct band_index *x, int64_t empty_end);
 void band_copy_work(struct band_index *x);
 void band_copy_cancel(struct band_index *x);
 
-/* Implements partition_hooks.holds_removal: waits until the successor has the ids, for a limited time. */
+/* Implements partition_hooks.holds_removal: waits until the successor has the ids. */
 bool band_copy_awaits_successor(struct band_index *x, int32_t node);
 /* Call before the index is freed. */
 void band_copy_forget_successor(struct band_index *x);
