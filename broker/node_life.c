@@ -32,6 +32,7 @@
 #include "broker/replica/raft_group.h"
 #include "broker/security/sasl_server.h"
 #include "schema/dispatch.h"
+#include "storage/plog_producers.h"
 #include "storage/store.h"
 
 #include <stdio.h>
@@ -455,6 +456,9 @@ static void parts_free(struct node *n)
 static enum err store_stop(struct core *c)
 {
     err_crumbs_reset();
+    if (c->feature_level < FEATURE_LEVEL_5) {
+        store_prepare_rollback(c->store);
+    }
     enum err e = store_close(c->store);
     c->store = NULL;
     if (e != OK && c->disk_why[0] == '\0') {

@@ -10,6 +10,8 @@
 #include "storage/producers/aborted_spill.h"
 #include "storage/storage_internal.h"
 
+enum { PEEKS_MAX = 4, PEEK_BYTES_MAX = 8192 };
+
 struct aborted_task {
     struct plog_task task;
     struct plog *log;
@@ -21,6 +23,7 @@ struct aborted_task {
 };
 
 struct aborted_poll {
+    struct aborted_poll *next;
     struct aborted_lookup lookup;
     uint64_t version;
     struct buf found;
@@ -148,31 +151,69 @@ void plog_aborted_cancel(struct aborted_lookup *k)
     }
 }
 
-void aborted_poll_drop(struct plog *l)
+void aborted_polls_drop(struct aborted_poll **first)
 {
-    if (l->spill.poll != NULL) {
-        plog_aborted_cancel(&l->spill.poll->lookup);
-        buf_deinit(&l->spill.poll->found);
-        mem_free(l->spill.poll);
-        l->spill.poll = NULL;
+    while (*first != NULL) {
+        struct aborted_poll *p = *first;
+
+        *first = p->next;
+        plog_aborted_cancel(&p->lookup);
+        buf_deinit(&p->found);
+        mem_free(p);
     }
+}
+
+/* Returns NULL if out of memory. */
+static struct aborted_poll *poll_start(struct plog *l, int64_t from, int64_t end, size_t bytes_max)
+{
+    struct aborted_poll *p = mem_zalloc(1, sizeof(*p));
+
+    if (p != NULL) {
+        p->lookup = (struct aborted_lookup){.from = from, .end = end, .out = &p->found};
+        p->version = spill_version(l);
+        buf_init(&p->found, bytes_max);
+        (void)plog_aborted_start(l, &p->lookup);
+    }
+    return p;
+}
+
+static bool is_for(const struct plog *l, const struct aborted_poll *p, int64_t from, int64_t end)
+{
+    return p->lookup.from == from && p->lookup.end == end && p->version == spill_version(l);
+}
+
+const struct buf *plog_aborted_peek(struct plog *l, int64_t from, int64_t end)
+{
+    struct aborted_poll **at = &l->spill.peeks;
+
+    for (int i = 1; *at != NULL; i++, at = &(*at)->next) {
+        if (is_for(l, *at, from, end) && (*at)->lookup.err == OK) {
+            return (*at)->lookup.task == NULL ? &(*at)->found : NULL;
+        }
+        if (i == PEEKS_MAX) {
+            break;
+        }
+    }
+    aborted_polls_drop(at);
+    struct aborted_poll *p = poll_start(l, from, end, PEEK_BYTES_MAX);
+
+    if (p != NULL) {
+        p->next = l->spill.peeks;
+        l->spill.peeks = p;
+    }
+    return NULL;
 }
 
 enum err plog_aborted_poll(struct plog *l, int64_t from, int64_t end, struct buf *out)
 {
     struct aborted_poll *p = l->spill.poll;
 
-    if (p == NULL || p->lookup.from != from || p->lookup.end != end ||
-        p->version != spill_version(l)) {
-        aborted_poll_drop(l);
-        p = l->spill.poll = mem_alloc(sizeof(*p));
+    if (p == NULL || !is_for(l, p, from, end)) {
+        aborted_polls_drop(&l->spill.poll);
+        p = l->spill.poll = poll_start(l, from, end, out->max);
         if (p == NULL) {
             return fail(ERR_NOMEM, "out of memory for a lookup of aborted transactions");
         }
-        p->lookup = (struct aborted_lookup){.from = from, .end = end, .out = &p->found};
-        p->version = spill_version(l);
-        buf_init(&p->found, out->max);
-        (void)plog_aborted_start(l, &p->lookup);
     }
     if (p->lookup.task != NULL) {
         return ERR_AGAIN;
@@ -181,7 +222,7 @@ enum err plog_aborted_poll(struct plog *l, int64_t from, int64_t end, struct buf
                            ? buf_add(out, buf_view(&p->found))
                            : fail(p->lookup.err, "cannot list the aborted transactions");
 
-    aborted_poll_drop(l);
+    aborted_polls_drop(&l->spill.poll);
     return e;
 }
 

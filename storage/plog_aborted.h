@@ -27,8 +27,15 @@ void plog_aborted_cancel(struct aborted_lookup *k);
  * time. */
 enum err plog_aborted_poll(struct plog *l, int64_t from, int64_t end, struct buf *out);
 
+/* For a caller that cannot wait and asks again much later. Returns the aborted transactions of a short range below the last stable offset,
+ * or NULL while they are unknown. The log remembers a few ranges. The result is valid until the next call. */
+const struct buf *plog_aborted_peek(struct plog *l, int64_t from, int64_t end);
+
 /* ---- internal to storage ---- */
 
-void aborted_poll_drop(struct plog *l);
+struct aborted_poll;
+
+/* Frees a list of lookups. */
+void aborted_polls_drop(struct aborted_poll **first);
 /* Blocks. Returns ERR_NOT_FOUND if a file with markers from `start` on is missing. */
 enum err aborted_files_check(const struct plog *l, int64_t start);

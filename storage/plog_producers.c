@@ -39,6 +39,8 @@ enum {
     SCRATCH_PRODUCERS_MAX = 256,
     SCRATCH_PART = 4,
     RUNNING_MAX = 2, /* most read jobs per core, and most write jobs per core */
+    /* A producer.id.expiration.ms up to this also ends the refusals for forgotten marks, which otherwise last COPY_RANGE_KEPT_MS. */
+    OVERRIDE_EXPIRATION_MS = 15 * 60 * 1000,
     CHECK_US = US_PER_S,
     EXPORT_KEPT_US = 10 * US_PER_S,
     WARN_US = 60 * US_PER_S,
@@ -493,7 +495,8 @@ static void work_free(struct spill_work *w)
 
 void spill_detach(struct plog *l)
 {
-    aborted_poll_drop(l);
+    aborted_polls_drop(&l->spill.poll);
+    aborted_polls_drop(&l->spill.peeks);
     if (l->spill.work != NULL) {
         work_free(l->spill.work);
     }
@@ -742,6 +745,9 @@ void plog_expire_producers(struct plog *l, int64_t before_ms)
     struct spill_work *w;
 
     producers_expire(l->producers, before_ms, INT32_MAX);
+    if (before_ms >= store_now(l->store).earliest_ms - OVERRIDE_EXPIRATION_MS) {
+        producers_expire_lost(l->producers, before_ms);
+    }
     if (producers_file_count(l->producers) < l->spill.files_on_disk && work_get(l, &w) == OK) {
         l->spill.files_on_disk = producers_file_count(l->producers);
         w->wants_sweep = true;

@@ -23,6 +23,9 @@ enum plog_export { PLOG_EXPORT_FOR_REPLICA, PLOG_EXPORT_FOR_BUCKET, PLOG_EXPORT_
 enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t offset,
                                struct buf *out);
 
+/* Call before store_close() while a rollback to release 0.2.0 is possible. See storage/plog_rollback.c. */
+void store_prepare_rollback(struct store *s);
+
 /* ---- internal to storage ---- */
 
 struct log_spill {
@@ -32,19 +35,21 @@ struct log_spill {
     size_t count_at_open;  /* producers left in memory by the last spill of startup */
     /* No spill starts before this time, because the last spill failed or had nothing to write. */
     uint64_t write_after_us;
-    int32_t files_on_disk;     /* number of spill files, including unlisted files */
-    bool has_failed;           /* the last spill failed */
-    struct aborted_poll *poll; /* see plog_aborted_poll(); may be NULL */
-    struct spill_work *work;   /* NULL if the log has nothing to do */
+    int32_t files_on_disk;      /* number of spill files, including unlisted files */
+    bool has_failed;            /* the last spill failed */
+    struct aborted_poll *poll;  /* see plog_aborted_poll(); may be NULL */
+    struct aborted_poll *peeks; /* see plog_aborted_peek(); newest first */
+    struct spill_work *work;    /* NULL if the log has nothing to do */
 };
 
 struct store_spill {
     struct list works;
-    uint64_t check_us;       /* when to look for logs that should spill */
-    int running[2];          /* jobs that read, and jobs that write */
-    bool has_news;           /* a job may be ready to start */
-    bool is_behind;          /* the memory is full, and spills are running */
-    bool has_large_log;      /* a log may have too many producers for its checkpoint */
+    uint64_t check_us;  /* when to look for logs that should spill */
+    int running[2];     /* jobs that read, and jobs that write */
+    bool has_news;      /* a job may be ready to start */
+    bool is_behind;     /* the memory is full, and spills are running */
+    bool has_large_log; /* a log may have too many producers for its checkpoint */
+    bool prepares_rollback;
     uint64_t quiet_until_us; /* warnings are suppressed until this time */
 };
 
@@ -67,3 +72,8 @@ enum err spill_at_open(struct plog *l, bool is_last);
 void spill_detach(struct plog *l);
 void spill_run(struct store *s);
 uint64_t spill_deadline_us(const struct store *s);
+
+/* True if the log's last checkpoint must come from rollback_checkpoint_take(). */
+bool rollback_needs_checkpoint(const struct plog *l);
+/* Blocks. Like checkpoint_take(), with the spilled state that release 0.2.0 would have kept in memory. */
+enum err rollback_checkpoint_take(struct plog *l);

@@ -58,9 +58,11 @@ static enum err flush_log_now(struct plog *l)
 
 static bool wants_checkpoint(const struct plog *l)
 {
-    return l->damage == OK && l->failure == OK && !list_empty(&l->segments) &&
-           (l->must_checkpoint || l->stamps_unsaved || l->end.at != l->checkpoint_at ||
-            l->checkpoint.len > 0);
+    return l->damage == OK && l->failure == OK &&
+           (rollback_needs_checkpoint(l) ||
+            (!list_empty(&l->segments) &&
+             (l->must_checkpoint || l->stamps_unsaved || l->end.at != l->checkpoint_at ||
+              l->checkpoint.len > 0)));
 }
 
 /* -- checkpoints -- */
@@ -115,7 +117,7 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
                    (struct room){ROOM_BLOCK_BYTES, 1}) != OK) {
         return OK; /* skip the checkpoint: it would only save a scan, and the next startup needs the space */
     }
-    TRY(checkpoint_take(l));
+    TRY(rollback_needs_checkpoint(l) ? rollback_checkpoint_take(l) : checkpoint_take(l));
     plog_dir(l, dir);
     TRY(checkpoint_prepare(env, dir, buf_view(&l->checkpoint), &file));
     if (needs_sync(l) && sync_set_add(y, file, l, NULL, false) == OK) {

@@ -5,6 +5,8 @@
 #include "broker/metrics/lag_time.h"
 
 #include "broker/partition/remote_log.h"
+#include "storage/plog_aborted.h"
+#include "storage/producers/aborted_spill.h"
 #include "storage/producers/transactions.h"
 
 enum {
@@ -35,6 +37,29 @@ static bool is_aborted(const struct partition *p, const struct batch_header *h)
     return found;
 }
 
+/* Returns false if that is not known yet. */
+static bool find_spilled_abort(const struct partition *p, const struct plog_read *r,
+                               const struct batch_header *h, bool *is_found)
+{
+    const int64_t end = MIN(r->next_offset, partition_last_stable(p));
+
+    *is_found = false;
+    if (!batch_is_transactional(h) || h->base_offset >= end ||
+        aborted_files_step(aborted_spill_files(plog_producers(p->log)), h->base_offset) ==
+            INT64_MAX) {
+        return true;
+    }
+    const struct buf *aborted = plog_aborted_peek(p->log, r->offset, end);
+
+    for (size_t i = 0; aborted != NULL && i < aborted_count(aborted) && !*is_found; i++) {
+        const struct aborted_transaction a = aborted_at(aborted, i);
+
+        *is_found = a.producer_id == h->producer_id && a.first_offset <= h->base_offset &&
+                    h->base_offset < a.last_offset;
+    }
+    return aborted != NULL;
+}
+
 /* For an offset in the middle of a batch, uses the batch's newest timestamp. */
 static int64_t timestamp_from(const struct batch_header *h, int64_t offset)
 {
@@ -51,8 +76,12 @@ static int64_t age_of_first_record(const struct partition *p, const struct plog_
         for (struct bytes rest = r->ranges[i].at;
              rest.len > 0 && batch_next(&rest, &batch) == OK;) {
             const struct batch_header *h = &batch.header;
+            bool is_skipped = batch_is_control(h) || h->record_count == 0 || is_aborted(p, h);
 
-            if (!batch_is_control(h) && h->record_count > 0 && !is_aborted(p, h)) {
+            if (!is_skipped && !find_spilled_abort(p, r, h, &is_skipped)) {
+                return LAG_TIME_UNKNOWN;
+            }
+            if (!is_skipped) {
                 return age_ms(p, timestamp_from(h, r->offset));
             }
         }

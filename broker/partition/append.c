@@ -236,11 +236,12 @@ static bool is_next_in_sequence(struct append *a, struct partition *p)
         refuse(a, p, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
         return false;
     case PRODUCER_FORGOTTEN: /* retriable, because another leader may know, and the batch may be stored */
-        finish_with_message(a, KAFKA_NOT_ENOUGH_REPLICAS,
-                            "The partition has lost the state of this producer, and cannot tell "
-                            "whether it already has this batch. "
-                            "Send it with a current timestamp, or lower producer.id.expiration.ms; "
-                            "either may store it twice.");
+        finish_with_message(
+            a, KAFKA_NOT_ENOUGH_REPLICAS,
+            "The partition has lost the state of this producer, and cannot tell "
+            "whether it already has this batch. "
+            "Send it with a current timestamp, or lower producer.id.expiration.ms to 600000; "
+            "either may store it twice.");
         return false;
     case PRODUCER_FENCED:
         refuse(a, p, KAFKA_INVALID_PRODUCER_EPOCH);

@@ -144,3 +144,21 @@ enum err aborted_files_read(struct env *env, const char *dir, const struct spill
     }
     return OK;
 }
+
+enum err aborted_spill_load(struct producers *p, struct env *env, const char *dir, size_t bytes_max)
+{
+    struct buf all;
+
+    if (p->aborted_files.len == 0) {
+        return OK;
+    }
+    buf_init(&all, bytes_max);
+    enum err e = aborted_files_read(env, dir, &p->aborted_files, 0, INT64_MAX, &all);
+
+    e = e == OK ? transactions_prepend_aborted(p->transactions, &all) : e;
+    if (e == OK) {
+        aborted_spill_drop(p, INT64_MAX);
+    }
+    buf_deinit(&all);
+    return e;
+}

@@ -31,3 +31,6 @@ int64_t aborted_files_step(const struct spill_files *files, int64_t from);
  * startup notices the loss and rebuilds the list from the log. */
 enum err aborted_files_read(struct env *env, const char *dir, const struct spill_files *files,
                             int64_t from, int64_t end, struct buf *out);
+/* Blocks. Moves all spilled transactions back into memory. Returns ERR_LIMIT if all aborted ones take more than `bytes_max`. */
+enum err aborted_spill_load(struct producers *p, struct env *env, const char *dir,
+                            size_t bytes_max);

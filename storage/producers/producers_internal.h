@@ -88,3 +88,5 @@ const struct buf *transactions_aborted_list(const struct transactions *t);
 void transactions_drop_aborted(struct transactions *t, int64_t end);
 /* Sets the number of aborted transactions in files, which count towards TRANSACTIONS_REMEMBERED_MAX. */
 void transactions_set_spilled(struct transactions *t, size_t count);
+/* Puts older aborted transactions before those in memory. Overwrites `older`. May return ERR_LIMIT or ERR_NOMEM. */
+enum err transactions_prepend_aborted(struct transactions *t, struct buf *older);

@@ -306,13 +306,26 @@ static void take_forgotten(struct producers *p)
     if (as == NULL) {
         return;
     }
-    forgotten_add(&p->forgotten, (struct forgotten){.end = as->batches[0].timestamp,
-                                                    .id_max = as->batches[1].timestamp,
-                                                    .timestamp_max = as->batches[2].timestamp,
-                                                    .has_copies = as->batches[3].timestamp != 0,
-                                                    .append_ms = as->append_time_ms});
-    p->skew_ms = MAX(as->batches[4].timestamp, 0);
-    p->skew_seen_ms = as->batches[5].timestamp;
+    if (as->count >= SNAPSHOT_FORGOTTEN_FIELDS && as->batches[0].last_sequence == 0) {
+        forgotten_add(&p->forgotten, (struct forgotten){.end = as->batches[0].timestamp,
+                                                        .id_max = as->batches[1].timestamp,
+                                                        .timestamp_max = as->batches[2].timestamp,
+                                                        .has_copies = as->batches[3].timestamp != 0,
+                                                        .append_ms = as->append_time_ms});
+        p->skew_ms = MAX(as->batches[4].timestamp, 0);
+        p->skew_seen_ms = as->batches[5].timestamp;
+    }
+    /* An older version stores a batch from forgotten_to_header() like a producer's, and so keeps all bounds but the highest id. */
+    for (int i = 0; i < as->count; i++) {
+        const struct batch_header h = {.base_offset = as->batches[i].last_offset,
+                                       .base_sequence = as->batches[i].last_sequence,
+                                       .base_timestamp = FORGOTTEN_PRODUCER_ID,
+                                       .producer_epoch = as->epochs[i]};
+
+        if (h.base_sequence > 0) {
+            forgotten_add(&p->forgotten, forgotten_from_header(&h, as->append_time_ms));
+        }
+    }
     producer_forget(p, as);
 }
 

@@ -71,7 +71,8 @@ void spill_expire(struct producers *p, int64_t before_ms)
     int32_t kept = 0;
 
     if (p->forgotten.append_ms < before_ms) {
-        p->forgotten = (struct forgotten){0};
+        p->forgotten.id_max = -1;
+        producers_expire_lost(p, before_ms - (p->forgotten.has_copies ? COPY_RANGE_KEPT_MS : 0));
     }
     if (p->skew_seen_ms < before_ms) {
         p->skew_ms = p->skew_seen_ms = 0;
@@ -126,8 +127,15 @@ void producers_lose(struct producers *p, struct forgotten lost, int64_t now_ms)
     if (lost.has_copies) { /* the time of such a file includes COPY_RANGE_KEPT_MS */
         lost.append_ms = MIN(lost.append_ms, now_ms);
     }
-    lost.timestamp_max = producers_client_time(p, lost.append_ms);
+    lost.timestamp_max = MAX(lost.timestamp_max, producers_client_time(p, lost.append_ms));
     forgotten_add(&p->forgotten, lost);
+}
+
+void producers_expire_lost(struct producers *p, int64_t before_ms)
+{
+    if (p->forgotten.append_ms < before_ms) {
+        p->forgotten = (struct forgotten){0};
+    }
 }
 
 /* ---- spilling ---- */

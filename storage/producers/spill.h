@@ -47,8 +47,10 @@ void producers_forget_files(struct producers *p);
 
 /* The latest timestamp that a client gave to a batch that was appended by this time, if the batch is spilled or has LogAppendTime. */
 int64_t producers_client_time(const struct producers *p, int64_t append_ms);
-/* Records that these spilled batches are lost. Computes their timestamp_max. */
+/* Records that these spilled batches are lost. Raises their timestamp_max to producers_client_time(). */
 void producers_lose(struct producers *p, struct forgotten lost, int64_t now_ms);
+/* Stops refusing the lost batches, even those of copies, if all were appended before this time. */
+void producers_expire_lost(struct producers *p, int64_t before_ms);
 
 /* True if release 0.2.0, which reads no spill files, would have kept some of the spilled producers in memory. */
 bool producers_rollback_needs_files(const struct producers *p);

@@ -336,6 +336,17 @@ void transactions_set_spilled(struct transactions *t, size_t count)
     t->spilled_count = count;
 }
 
+enum err transactions_prepend_aborted(struct transactions *t, struct buf *older)
+{
+    const struct buf newer = t->aborted;
+
+    TRY(buf_add(older, buf_view(&newer)));
+    t->aborted = *older;
+    t->aborted.max = newer.max;
+    *older = newer;
+    return OK;
+}
+
 void transactions_drop_aborted(struct transactions *t, int64_t end)
 {
     const size_t gone = aborted_find(&t->aborted, end) * sizeof(struct aborted_transaction);

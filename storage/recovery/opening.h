@@ -61,6 +61,12 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
  * that fails, the log fails. Blocks. Can fail with ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
 
+/* -- defined in opening_producers.c -- */
+/* Blocks. Sets the log's producers to their state at the beginning of `first`, which is one of o->names. `header` is that segment's, or
+ * zeroed. */
+enum err opening_recover_producers(struct opening *o, const struct segment_name *first,
+                                   const struct segment_header *header);
+
 /* -- defined in opening_scan.c -- */
 /* Logs and counts corruption. The bytes are kept. */
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what);

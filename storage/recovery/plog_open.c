@@ -484,9 +484,30 @@ static enum err open_empty(struct opening *o)
     return replace_checkpoint(o);
 }
 
+/* Does nothing if the checkpoint will provide the producers of the deleted segments, or if *is_done. */
+static enum err recover_producers(struct opening *o, bool *is_done)
+{
+    if (*is_done || opening_name_count(o) == 0 || o->log->role != PLOG_RECORDS) {
+        return OK;
+    }
+    const struct segment_name *first =
+        opening_name(o, MAX(opening_names_up_to(o, o->start), (size_t)1) - 1);
+    struct segment_header header;
+
+    if (first->base == 0 || (o->believed && o->checkpoint.next_offset >= first->base)) {
+        return OK;
+    }
+    if (read_header(o, first, &header) != OK) {
+        header = (struct segment_header){0};
+    }
+    *is_done = true;
+    return opening_recover_producers(o, first, &header);
+}
+
 static enum err open_steps(struct opening *o)
 {
     struct plog *l = o->log;
+    bool has_producers = false;
 
     TRY(list_names(o));
     if (l->dir_made) {
@@ -503,6 +524,7 @@ static enum err open_steps(struct opening *o)
             (!o->floor.ends || opening_is_within(&o->checkpoint, o->floor.base, o->floor.position));
         TRY(list_names(o));
     }
+    TRY(recover_producers(o, &has_producers));
     TRY(remove_old(o));
     if (o->control && l->dir_made) { /* what was removed stays so */
         TRY(recovery_redone(o->recovery, o->entries, -1, o->dir, l->store->files_max));
@@ -517,7 +539,9 @@ static enum err open_steps(struct opening *o)
     TRY(check_files(o));
     if (o->believed) {
         TRY(take_checkpoint(o));
+        has_producers = o->believed;
     }
+    TRY(recover_producers(o, &has_producers));
     TRY(opening_scan(o));
     TRY(spill_at_open(l, true));
     drop_empty_last(o);

@@ -6,9 +6,10 @@ import gzip
 import struct
 import time
 
-from ask import GROUP, Client, Refused, accept, api, patiently
+from ask import GROUP, TOPIC, Client, Refused, accept, api, patiently
 from batch import batch, record
 from memory_flood import FLOOD, MIB, TIMES
+from metrics import numbers
 from node import until
 from share_client import Member, parts
 from transaction_client import Producer, committed, repeat
@@ -16,6 +17,7 @@ from transaction_client import Producer, committed, repeat
 PARTITIONS, DEPTH = 200, 10
 PRODUCER_BYTES, ID_BYTES, GROUP_BYTES = 700, 32, 3000  # as the broker charges them
 ABORTED_BYTES = 144  # four times the charge, because each one takes two appends
+DAY_S = 86400
 GZIP, TRANSACTIONAL = 1, 16
 BATCH_IDS, QUEUE_BATCHES = 7500, 30
 
@@ -70,11 +72,17 @@ def write_transactions(client, count):
 
     for n in range(count):
         data = batch(records=record(value=b"%d" % n), attributes=TRANSACTIONAL, producer_id=producer.id, producer_epoch=producer.epoch,
-                     sequence=n)
+                     sequence=n, first_time=0 if n % 50 else int(time.time() * 1000))
         until(lambda d=data: write(d), "the transaction is accepted")
         repeat(producer.end, n % 50 == 0)
         values += [b"%d" % n] * (n % 50 == 0)
     return values
+
+
+def lag_seconds(node):
+    """Scrapes several times, because the first scrapes only start the reads."""
+    return max((value for _ in range(DEPTH) for (name, labels), value in numbers(node).items()
+                if name == "weir_group_lag_seconds" and '"late"' in labels), default=-1)
 
 
 def aborted_transactions(node):
@@ -87,7 +95,29 @@ def aborted_transactions(node):
         with connect(node) as again:
             for partition in range(0, PARTITIONS, PARTITIONS // 5):
                 assert patiently(committed, again, "wide", partition) == values
+            patiently(again.coordinator, "late")
+            patiently(again.commit, "late", "wide", {0: 2})
+        until(lambda: 0 <= lag_seconds(node) < DAY_S, "the lag skips the aborted records, which date from 1970")
     return only_committed_records_are_read
+
+
+def trimmed_producers(node):
+    """Deletes the segments with the producers' records, and then aborts many transactions."""
+    retries_are_recognized = short_lived_producers(node)
+    with connect(node) as client:
+        client.alter(TOPIC, "wide", {"segment.ms": "1"})
+        (_, start), = produce_everywhere(client, [batch(records=record(value=b"kept"))] * 2)[1]
+        client.alter(TOPIC, "wide", {"segment.ms": None})
+        client.call("delete_records", 2, timeout_ms=60000, topics=[
+            {"name": "wide", "partitions": [{"partition_index": p, "offset": start} for p in range(PARTITIONS)]}])
+        values = write_transactions(client, too_many(node, ABORTED_BYTES * PARTITIONS) // 3)
+
+    def check():
+        retries_are_recognized()
+        with connect(node) as again:
+            for partition in range(0, PARTITIONS, PARTITIONS // 5):
+                assert patiently(committed, again, "wide", partition, start) == [b"kept", *values]
+    return check
 
 
 def send_ids(client, topic, data):

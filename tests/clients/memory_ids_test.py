@@ -5,7 +5,7 @@ The full floods run in a cgroup, with WEIR_FLOOD or WEIR_DEPTH=thorough. Otherwi
 """
 import os
 
-from id_floods import aborted_transactions, deduplication_ids, share_groups, short_lived_producers
+from id_floods import aborted_transactions, deduplication_ids, share_groups, short_lived_producers, trimmed_producers
 from memory_flood import MIB, flood_tests
 from metrics import numbers
 from node import RELEASE, Node, Tests, free_port
@@ -41,4 +41,5 @@ if "WEIR_FLOOD" not in os.environ:
     tests.test(spilled_state_survives_a_crash, "deduplication", deduplication_ids, None)
 if os.environ.get("WEIR_DEPTH") in ("ci", "thorough"):
     tests.test(spilled_state_survives_a_crash, "producers", aborted_transactions, LAST)
+    tests.test(spilled_state_survives_a_crash, "producers", trimmed_producers, LAST)
 tests.end()

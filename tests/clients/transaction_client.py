@@ -104,9 +104,9 @@ def stable_end(client, topic, partition):
     return accept(answer["topics"][0]["partitions"][0], "end")["offset"]
 
 
-def committed(client, topic, partition):
+def committed(client, topic, partition, offset=0):
     """Values that a read_committed consumer is shown, as Java's does it."""
-    offset, found, end = 0, [], stable_end(client, topic, partition)
+    found, end = [], stable_end(client, topic, partition)
     while offset < end:
         answer = client.call("fetch", 12, max_wait_ms=0, min_bytes=1, isolation_level=1, topics=[{
             "topic": topic, "partitions": [{"partition": partition, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}])

@@ -3,7 +3,10 @@
  * Batches are appended as on a follower, without loading their producer. Whatever happens, a loaded producer must recognize its last
  * batches, accept the next one, and refuse a gap.
  */
+#include "base/crc32c.h"
 #include "base/mem.h"
+#include "protocol/batch_copy_range.h"
+#include "protocol/wire.h"
 #include "storage/compaction/clean_spilled.h"
 #include "storage/plog_aborted.h"
 #include "storage/plog_discard.h"
@@ -352,6 +355,92 @@ SCENARIO(spilled_producers_of_a_corrupt_file_are_refused_until_they_expire, SIM_
     storage_host_free(s->host);
 }
 
+/* Deletes several segments, and returns as soon as that is durable. Each of the first producers has only one deleted batch. */
+static void append_and_trim(struct stage *s)
+{
+    uint64_t ticket;
+
+    for (int32_t i = 0; i < 4 * PRODUCERS; i++) {
+        append(s, MIN(i, PRODUCERS), MAX(i - PRODUCERS, 0), 0);
+    }
+    storage_settle(s->host);
+    ASSERT(plog_start_set(log_of(s), plog_end(log_of(s)) - 1, &ticket) == OK);
+    run_for(s, 100);
+}
+
+SCENARIO(spilled_producers_survive_a_crash_between_a_trim_and_its_checkpoint, SIM_FEW_SEEDS)
+{
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+
+    sim_disk_fault_add(sim_node_disk(s->host->node),
+                       &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                .path_part = "checkpoint",
+                                                .nth = 1,
+                                                .for_ever = true,
+                                                .err = ERR_NOSPACE});
+    append_and_trim(s);
+    for (int life = 0; life < 2; life++) {
+        restart(s);
+        check_all(s);
+    }
+    storage_host_free(s->host);
+}
+
+SCENARIO(spilled_producers_of_a_corrupt_checkpoint_are_refused_until_they_expire, SIM_FEW_SEEDS)
+{
+    const struct batch_header mark = {.producer_id = COPY_RANGE_PRODUCER_MIN};
+    struct stage *s = stage_new(run, LIMIT_BYTES);
+    struct producer_duplicate d;
+    int64_t offset;
+
+    append_and_trim(s);
+    run_for(s, 5000);
+    storage_settle(s->host);
+    restart(s);
+    SCENARIO_CHECK(visit_files(s, "/checkpoint", true) > 0, "there is no checkpoint");
+    for (int life = 0; life < 2; life++) {
+        restart(s);
+        SCENARIO_CHECK(is_forgotten(s, load(s, 0), 0), "nothing was lost");
+    }
+    struct producers *copy = export_at(s, plog_end(log_of(s)));
+    const int64_t now_ms = env_wall_ms(s->host->env);
+
+    producers_expire(copy, now_ms + COPY_RANGE_KEPT_MS / 2, INT32_MAX);
+    SCENARIO_CHECK(verdict(copy, 0, 0, &offset) == PRODUCER_APPEND &&
+                       producers_check(copy, &mark, &d) == PRODUCER_FORGOTTEN,
+                   "the marks of a redrive do not outlast other producers");
+    producers_expire(copy, now_ms + COPY_RANGE_KEPT_MS, INT32_MAX);
+    SCENARIO_CHECK(producers_check(copy, &mark, &d) == PRODUCER_APPEND, "the marks do not expire");
+    producers_free(copy);
+    plog_expire_producers(log_of(s), now_ms);
+    SCENARIO_CHECK(producers_check(plog_producers(log_of(s)), &mark, &d) == PRODUCER_APPEND,
+                   "a short expiration does not end the refusal");
+    storage_host_free(s->host);
+}
+
+SCENARIO(spilled_bounds_survive_the_snapshot_of_an_older_version, SIM_FEW_SEEDS)
+{
+    enum { CRC_AT = 12, ID_AT = 16 };
+    struct batch_header h = {0};
+    struct producers *p = NULL;
+    struct buf old;
+    int64_t offset;
+
+    forgotten_to_header(&(struct forgotten){.end = 1, .id_max = 7}, &h);
+    h.producer_id = 0; /* an older version sees an ordinary producer */
+    buf_init(&old, 1024);
+    ASSERT(producers_new(run->seed, &p) == OK && producers_add(p, &h, 1) == OK &&
+           producers_snapshot(p, &old) == OK);
+    wire_store_u64(old.at + ID_AT, FORGOTTEN_PRODUCER_ID);
+    wire_store_u32(old.at + CRC_AT, crc32c(crc32c(0, (struct bytes){old.at, CRC_AT}),
+                                           bytes_slice(buf_view(&old), ID_AT, old.len)));
+    SCENARIO_CHECK(producers_restore(p, buf_view(&old)) == OK &&
+                       verdict(p, 7, 0, &offset) == PRODUCER_FORGOTTEN,
+                   "the bounds are lost");
+    buf_deinit(&old);
+    producers_free(p);
+}
+
 static void abort_transaction(struct stage *s, int32_t producer, int16_t epoch)
 {
     const struct batch_end_transaction marker = {
@@ -494,6 +583,15 @@ SCENARIO(spilled_aborts_survive_crashes_truncations_and_corruption, SIM_FEW_SEED
         plog_admits_producer(log_of(s), &(struct batch_header){.producer_id = ABORTERS,
                                                                .attributes = BATCH_TRANSACTIONAL}),
         "new transactions are refused");
+    for (int64_t end = 1; end < 10; end++) {
+        const struct buf *peeked;
+
+        for (int i = 0; (peeked = plog_aborted_peek(log_of(s), 0, end)) == NULL; i++) {
+            turn(s, i);
+        }
+        SCENARIO_CHECK(aborted_count(peeked) > 0 || s->producer_at[0] == ABORTERS - 1,
+                       "a peek misses the spilled transactions");
+    }
     (void)visit_files(s, ".producers", true);
     SCENARIO_CHECK(check_aborted(s, 0, INT64_MAX, 0) == ERR_IO, "a corrupt file is not noticed");
     restart(s);
