@@ -214,6 +214,13 @@ static size_t limit_of(const struct memory_budget *b, enum memory_kind kind, boo
     /* Waiting fetches need a second to give memory back, so they leave half to the buffers that cannot wait. */
     size_t available = less(pool, others) / (kind == MEMORY_WAITING_FETCHES ? 2 : 1);
 
+    /* A node holds these two kinds twice while it installs a metadata snapshot. */
+    if (kind == MEMORY_METADATA || kind == MEMORY_SCHEMAS) {
+        enum memory_kind other = kind == MEMORY_METADATA ? MEMORY_SCHEMAS : MEMORY_METADATA;
+        size_t room = less(memory_budget_safe_bytes(b) / 2, counts_use ? counted(b, other) : 0);
+
+        available = MIN(available, room);
+    }
     if (is_state(kind) && available < pool / SMALL_PART) {
         size_t room = small_room(b, kind);
 

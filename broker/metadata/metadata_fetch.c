@@ -4,6 +4,8 @@
  *          Response: end offset, epoch, file size (8) and the chunk. An empty response means retry later. All big-endian.
  * FLOW     metadata_may_begin() -> request -> response -> a helper thread writes the chunk -> next request ... -> the helper
  *          verifies the file, renames it and replays it -> core 0 adopts the image.
+ * MEMORY   The old image stays in use while the new one is built. The new one is charged from the first chunk on, so that the cores
+ *          make room during the transfer.
  * FAILURE  Any error aborts the transfer. The leader later offers its log again, which starts a new transfer.
  */
 #include "broker/metadata/metadata_fetch.h"
@@ -19,6 +21,7 @@ enum {
     CHUNK_HEAD_BYTES = 20,
     CHUNK_READS_MAX = 8,
     CHUNK_TIMEOUT_US = 10 * 1000 * 1000,
+    IMAGE_BYTES_PER_FILE_BYTE_MAX = 4,
 };
 
 /* ---- fetching ---- */
@@ -34,7 +37,8 @@ struct metadata_fetch {
     struct buf piece;
     struct core_job job;
     struct metadata_writer writer;
-    bool ready; /* the whole snapshot has been replayed into `writer` */
+    struct memory_account memory; /* for the image in `writer` */
+    bool ready;                   /* the whole snapshot has been replayed into `writer` */
     enum err err;
 };
 
@@ -45,6 +49,7 @@ static void give_up(struct metadata_fetch *f, enum err e, const char *what)
     log_warn("cannot fetch a metadata snapshot, retrying", "node=%d error=%s: %s", f->node,
              err_name(e), what);
     metadata_writer_drop(&f->writer);
+    memory_account_close(&f->memory);
     f->busy = false;
     metadata_snapshots_hold(f->metadata->snapshots, false);
 }
@@ -128,6 +133,18 @@ static bool is_newer(const struct metadata *m, struct metadata_snapshot_id id)
                                           id.end_offset >= plog_start(m->replica.log);
 }
 
+/* An image is larger than its file, and is usually about as large as the image that it replaces. */
+static void charge_new_image(struct metadata_fetch *f)
+{
+    struct memory_budget *b = &f->metadata->core->node->memory;
+    const size_t file = (size_t)MIN(f->size, (uint64_t)b->total_bytes);
+    const size_t old =
+        memory_budget_used(b, MEMORY_METADATA) + memory_budget_used(b, MEMORY_SCHEMAS);
+
+    memory_account_open(&f->memory, b, MEMORY_METADATA);
+    memory_charge(&f->memory, MAX(file, MIN(old, file * IMAGE_BYTES_PER_FILE_BYTE_MAX)));
+}
+
 static void chunk_received(struct core *on, struct peer_call *call, enum err e,
                            struct bytes response)
 {
@@ -153,6 +170,9 @@ static void chunk_received(struct core *on, struct peer_call *call, enum err e,
     if (!is_newer(f->metadata, id)) {
         give_up(f, ERR_AGAIN, "the node has only an older snapshot");
         return;
+    }
+    if (f->at == 0) {
+        charge_new_image(f);
     }
     buf_reset(&f->piece);
     e = buf_add(&f->piece, piece);
@@ -223,6 +243,7 @@ void metadata_adopt(struct metadata *m)
         return;
     }
     f->ready = f->busy = false;
+    memory_account_close(&f->memory);
     metadata_snapshots_hold(m->snapshots, false);
     enum err e = OK;
     if (f->id.end_offset > image_version(m->durable)) {
@@ -340,6 +361,7 @@ void metadata_fetch_close(struct metadata *m)
     }
     if (m->fetch != NULL) {
         metadata_writer_drop(&m->fetch->writer);
+        memory_account_close(&m->fetch->memory);
         buf_deinit(&m->fetch->piece);
         mem_free(m->fetch);
         m->fetch = NULL;

@@ -54,6 +54,11 @@ def memory_cgroup(limit_bytes):
         group.rmdir()
 
 
+def peak_bytes(node):
+    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text(encoding="ascii")
+    return int(status.partition("VmHWM:")[2].split()[0]) << 10
+
+
 class LimitedNode(Node):
     """A broker that learns its limit from the cgroup. The kernel kills it if it uses more."""
 
@@ -65,8 +70,7 @@ class LimitedNode(Node):
         self.before = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
 
     def peak_bytes(self):
-        status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text(encoding="ascii")
-        return int(status.partition("VmHWM:")[2].split()[0]) << 10
+        return peak_bytes(self)
 
     def figure(self, name, kind):
         """`name` is used_bytes, allowed_bytes, refusals_total or evictions_total."""

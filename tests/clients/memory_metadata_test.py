@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 """Floods of settings, ACLs, users, quotas and schemas in a cgroup (memory_flood.py): each is refused, reported and survived."""
 import itertools
+import os
+import signal
+import sys
 
 from ask import Client
-from health import finding
-from memory_flood import FLOOD, TIMES, flood_tests
-from node import Tests, free_port, until
+from cluster import Cluster
+from health import finding, is_healthy
+from memory_flood import FLOOD, MIB, TIMES, flood_tests, peak_bytes
+from node import RELEASE, Tests, free_port, until
 from registry import Registry
 from tls_node import AUTHORIZER
 
@@ -87,7 +91,28 @@ def schemas(node):
     return lambda: finding(node.at, "memory", "for schemas ")
 
 
+def a_full_follower_installs_a_snapshot():
+    """It holds the old and the new image at the same time."""
+    def set_groups(first, value):
+        names = [str(first + i).ljust(30000, "x") for i in range(20)]
+        return alter(client, GROUP, names, "consumer.session.timeout.ms", value)[0]["error_code"]
+
+    with Cluster(RELEASE).set(f"weir.memory.limit.bytes={128 * MIB}", f"metadata.log.max.record.bytes.between.snapshots={8 * MIB}") as cluster:
+        until(lambda: is_healthy(cluster.at))
+        other, _, follower = cluster.members
+        with Client(other.at) as client:
+            assert any(set_groups(first, "50000") == "POLICY_VIOLATION" for first in range(0, 3000, 20))
+            follower.stop(signal.SIGKILL)
+            for change in range(200):
+                set_groups(0, str(50001 + change))
+        follower.start()
+        until(lambda: "loaded the metadata from a snapshot" in follower.log_while_running(), "the snapshot is installed")
+        assert peak_bytes(follower) < 100 * MIB, f"{peak_bytes(follower) // MIB} MiB leave no room for traffic"
+
+
 tests = Tests()
+if "snapshot" in sys.argv[1:] or (not sys.argv[1:] and os.environ.get("WEIR_DEPTH") == "thorough"):
+    tests.test(a_full_follower_installs_a_snapshot)
 flood_tests(tests, group_settings)
 flood_tests(tests, acls, f"authorizer.class.name={AUTHORIZER}", "super.users=User:ANONYMOUS", is_slow=True)
 flood_tests(tests, users, is_slow=True)
