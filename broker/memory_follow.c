@@ -12,10 +12,12 @@
 #include "broker/clients/connection.h"
 #include "broker/config/config.h"
 #include "broker/core/memory_held.h"
+#include "broker/core/memory_overfull.h"
 #include "broker/core/node.h"
 #include "broker/core/spare_memory.h"
 #include "broker/metadata/metadata_memory.h"
 #include "broker/metrics/memory_report.h"
+#include "broker/partition/machine.h"
 #include "broker/security/acl_index.h"
 #include "storage/store.h"
 
@@ -166,6 +168,15 @@ static void return_freed(struct core *c, size_t state_bytes)
     }
 }
 
+/* Buffers can grow by megabytes in one turn, so a node with too much state checks in every turn. */
+static void unload_if_short(struct core *c)
+{
+    if (memory_room_before_unloading(&c->node->memory) == 0) {
+        machines_unload_one(c);
+        wake_other_cores(c);
+    }
+}
+
 bool memory_follow(struct core *c)
 {
     struct memory_seen *seen = &c->memory_seen;
@@ -178,6 +189,9 @@ bool memory_follow(struct core *c)
         seen->bytes = bytes;
         set_limits(c);
         return_freed(c, state_bytes);
+    }
+    if (c->memory_held * (size_t)c->node->core_count > c->node->memory.state_bytes) {
+        unload_if_short(c);
     }
     return false;
 }

@@ -6,6 +6,8 @@
  */
 #include "broker/core/memory_reserve.h"
 
+#include "broker/core/memory_overfull.h"
+
 enum {
     RESERVE_PART = 16, /* the reserve is 1/16 of state_bytes */
     /* One GROWTH_WORK claim gets at most 1/64 of what is left, so large claims fail first. */
@@ -32,8 +34,8 @@ static size_t room_below(const struct memory_budget *b, size_t ceiling)
 
 size_t memory_load_room(const struct memory_budget *b, bool is_overfull)
 {
-    return MIN(memory_budget_headroom(b),
-               is_overfull ? room_below(b, memory_budget_safe_bytes(b)) : SIZE_MAX);
+    return MIN(memory_budget_headroom(b), room_below(b, is_overfull ? memory_budget_safe_bytes(b)
+                                                                    : memory_state_bytes_max(b)));
 }
 
 /* Returns where a reserve begins. Lowers `inherited` if state was deleted. */
@@ -135,6 +137,9 @@ bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
                       ? room_below(b, MIN(start + 2 * reserve, b->ceiling_bytes)) / WORK_PART
                       : room_below(b, MIN(start + reserve, b->ceiling_bytes - reserve));
 
+    if (r->waiting_loads > 0) { /* or a flood would displace one coordinator after the other */
+        room = MIN(room, memory_room_before_unloading(b) / WORK_PART);
+    }
     if (claim->bytes <= room && ledger_take(l, claim, reserve, wanted - limit)) {
         return true;
     }

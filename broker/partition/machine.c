@@ -5,7 +5,8 @@
  * LOADING  Each event loop iteration replays a chunk of the log, while a helper thread reads the next. Loading waits for uncommitted
  *          records at the end of the log. If a chunk cannot be read or parsed, loading starts over after RETRY_US.
  * MEMORY   A node can inherit more state than it has memory for. A load that runs out of memory_load_room() is dropped, and starts over
- *          when there is more room than it had. The node and its other machines keep running.
+ *          when there is more room than it had. The node and its other machines keep running. If traffic or other state needs the
+ *          memory later, active machines are *unloaded*. They load again once there has been room for CALM_RETRIES in a row.
  * WRITING  A batch is appended like a producer's, so consumers of the topic see it once it is committed.
  * OWNER    A machine belongs to its partition, runs on that core, and is freed with it.
  */
@@ -24,6 +25,7 @@ enum {
      * once. */
     LOAD_MEMORY_PART = 2048,
     RETRY_US = 1000 * 1000,
+    CALM_RETRIES = 5,
     UNPACKED_BYTES_MAX = 256 << 20,
 };
 
@@ -48,6 +50,9 @@ struct machine {
     size_t loaded_bytes; /* bytes of state that this load has built */
     /* The free memory that the next load waits for, or 0 if it does not wait. */
     size_t wanted_bytes;
+    size_t appended_bytes; /* since the load */
+    bool is_unloaded;      /* from machines_unload_one() until the next load ends */
+    int calm_retries;
 };
 
 static void load_soon(struct machine *m);
@@ -99,7 +104,7 @@ static size_t load_room(const struct machine *m)
     const struct node *n = m->core->node;
     const int others_waiting = n->memory_reserve.waiting_loads - (m->wanted_bytes > 0);
 
-    return memory_load_room(&n->memory, others_waiting > 0);
+    return memory_load_room(&n->memory, others_waiting > 0 && !m->is_unloaded);
 }
 
 static void wanted_set(struct machine *m, size_t bytes)
@@ -120,10 +125,34 @@ static void wait_for_memory(struct machine *m)
               "topic=%.*s partition=%d loaded_kib=%zu do=\"start the missing nodes, raise the "
               "container's memory or weir.memory.limit.bytes, or delete other groups\"",
               BYTES_ARG(m->kind->topic), m->partition->key.partition, m->loaded_bytes >> 10);
+    m->calm_retries = 0;
     wanted_set(m, m->loaded_bytes + load_bytes(m));
     forget_state(m);
     (void)settle_state(m->core);
+    mem_trim(); /* at once, because the budget now lends this memory to other threads */
     retry_later(m);
+}
+
+/* The size of an active state is known only once it is freed. */
+static void unload(struct machine *m)
+{
+    const size_t before = settle_state(m->core);
+
+    forget_state(m);
+    const size_t after = settle_state(m->core);
+
+    m->loaded_bytes = before - MIN(after, before);
+    if (m->loaded_bytes > load_bytes(m)) {
+        wait_for_memory(m);
+    } else {
+        load_begin(m);
+    }
+}
+
+static bool keeps_waiting(struct machine *m)
+{
+    m->calm_retries = m->wanted_bytes > load_room(m) ? 0 : m->calm_retries + 1;
+    return m->wanted_bytes > 0 && m->calm_retries < (m->is_unloaded ? CALM_RETRIES : 1);
 }
 
 static void load_failed(struct machine *m, enum err e)
@@ -141,6 +170,7 @@ static void load_end(struct machine *m)
 
     memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory);
     m->active = true;
+    m->is_unloaded = false;
     m->kind->committed(m->state, m->next_offset);
     m->kind->loaded(m->state, m->next_offset);
 }
@@ -294,13 +324,14 @@ static void load_begin(struct machine *m)
 {
     forget_state(m);
     m->stale = false;
-    if (m->partition->replica.role.serving && m->wanted_bytes > load_room(m)) {
+    if (m->partition->replica.role.serving && keeps_waiting(m)) {
         retry_later(m);
         return;
     }
-    m->loaded_bytes = 0;
+    m->loaded_bytes = m->appended_bytes = 0;
     wanted_set(m, 0);
     if (!m->partition->replica.role.serving) {
+        m->is_unloaded = false;
         return; /* machine_role_changed() starts the load later */
     }
     m->next_offset = plog_start(m->partition->log);
@@ -336,6 +367,8 @@ static void step_due(struct core *on, struct message *message)
         piece_read(m);
     } else if (m->stopped || m->reading || m->active || timer_pending(&m->retry)) {
         return;
+    } else if (m->state != NULL && m->stale && m->is_unloaded) {
+        unload(m);
     } else if (m->state == NULL || m->stale) {
         load_begin(m);
     } else {
@@ -361,6 +394,7 @@ enum err machine_append(struct machine *m, struct bytes batch, int64_t *end_offs
 
     TRY(replica_append(&p->replica, batch, &at));
     *end_offset = at.last_offset + 1;
+    m->appended_bytes += batch.len;
     partition_appended(p, batch.len);
     return OK;
 }
@@ -490,6 +524,28 @@ size_t machines_waiting_for_memory(const struct core *core)
         count += machine_waits_for_memory(CONTAINER_OF(link, const struct machine, link));
     }
     return count;
+}
+
+/* Prefers state that was loaded: its size is known, and it fills whole pages, which the system can take back. */
+void machines_unload_one(struct core *core)
+{
+    struct machine *largest = NULL;
+
+    list_for_each (&core->partitions.machines, link) {
+        struct machine *m = CONTAINER_OF(link, struct machine, link);
+
+        if (m->state != NULL && m->stale && m->step_waits) {
+            return; /* this one is about to be freed */
+        }
+        if (m->active && m->loaded_bytes + m->appended_bytes > load_bytes(m) &&
+            (largest == NULL || m->loaded_bytes > largest->loaded_bytes)) {
+            largest = m;
+        }
+    }
+    if (largest != NULL) {
+        largest->is_unloaded = true;
+        machine_reload(largest);
+    }
 }
 
 void machines_image_changed(struct core *core, const struct image *old)

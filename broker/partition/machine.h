@@ -86,6 +86,8 @@ struct machine *machine_next(const struct core *core, const struct machine_kind 
 /* True if the machine is not loaded because its state does not fit in memory. */
 bool machine_waits_for_memory(const struct machine *m);
 size_t machines_waiting_for_memory(const struct core *core);
+/* Frees the state of one large machine, if there is one, in the next event loop iteration. The machine then waits for memory. */
+void machines_unload_one(struct core *core);
 
 /* ---- core lifecycle hooks (broker/core/module.h) ---- */
 

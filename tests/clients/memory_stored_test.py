@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """State that takes most of a node's memory stays in memory and usable. A larger limit stands in for a release that admitted more."""
 import contextlib
+from concurrent.futures import ThreadPoolExecutor
 
 from ask import Client, patiently
 from batch import batch, record
@@ -39,6 +40,26 @@ def fetches(node, topic_id, group):
         return all(p["error_code"] == "NONE" for p in results)
 
 
+def all_groups_are_loaded(node):
+    with Client(node.at) as client:
+        return len(client.call("list_groups", 4)["groups"]) >= 220
+
+
+def check_heavy_traffic(node):
+    """Coordinators make room for it, and return when it ends."""
+    def produce(partition):
+        with Client(node.at) as client:
+            for _ in range(3):
+                client.fetch("wide", partition, patiently(client.produce, "wide", partition, data)["base_offset"])
+
+    data = batch(records=record(value=bytes(900_000)))
+    with ThreadPoolExecutor(24) as pool:
+        list(pool.map(produce, range(24)))
+    assert numbers(node)["weir_memory_used_bytes", 'kind="offsets"'] < 90 * MIB
+    finding(node.at, "memory", "does not fit")
+    until(lambda: all_groups_are_loaded(node), "the groups are loaded again")
+
+
 def stored_offsets_load_and_new_groups_start():
     with large_node() as node:
         with Client(node.at) as client:
@@ -47,8 +68,7 @@ def stored_offsets_load_and_new_groups_start():
             for group in range(220):
                 patiently(client.commit, f"g{group}", "wide", dict.fromkeys(range(110), 1), "", -1, "x" * 4000)
         restart_with(node, 128)
-        with Client(node.at) as client:
-            until(lambda: len(client.call("list_groups", 4)["groups"]) == 220, "all groups are loaded")
+        until(lambda: all_groups_are_loaded(node), "all groups are loaded")
         check_new_group(node)
         with Client(node.at) as client:
             topic_id = client.create("jobs", PARTITIONS)
@@ -57,6 +77,7 @@ def stored_offsets_load_and_new_groups_start():
         until(lambda: numbers(node)["weir_memory_used_bytes", 'kind="log_cache"'] < 3 * MIB, "the cache is small")
         for group in range(3):
             until(lambda g=group: fetches(node, topic_id, g), "the share group has started")
+        check_heavy_traffic(node)
 
 
 def stored_share_groups_load():

@@ -43,6 +43,28 @@ TEST(one_process_at_a_time_opens_a_directory)
     sim_free(sim);
 }
 
+TEST(the_index_of_the_journals_reports_its_size)
+{
+    enum { ENTRIES = 100 };
+    struct sim *sim = sim_new(1, NULL);
+    struct storage_host *h = storage_host_new(sim, sim_node_add(sim, "10.0.0.1"));
+    struct store_recovery *r;
+    struct recovered_log log;
+
+    h->journal_file_bytes = 4 << 20;
+    CHECK_OK(storage_start(h, 1));
+    for (int i = 0; i < ENTRIES; i++) {
+        append(h, 1, 10);
+        storage_settle(h);
+    }
+    sim_node_kill(h->node);
+    storage_forget(h);
+    CHECK_OK(store_recover(sim_node_restart(h->node), "/data", &r));
+    CHECK(store_recover_bytes(r) >= sizeof(log) + ENTRIES * sizeof(log.entries[0]));
+    store_recover_free(r);
+    end(h, sim);
+}
+
 TEST(a_clean_stop_leaves_no_journal)
 {
     struct sim *sim;

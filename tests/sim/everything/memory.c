@@ -1,11 +1,13 @@
 /* tests/sim/everything/memory.c: small memory limits, and a client that floods the brokers with groups and offsets.
  *
+ * FAULTS   During the flood, brokers unload coordinators as if traffic needed the memory.
  * CHECKED  What a broker has charged to its budget never exceeds its limit, also during startup. Health reports a full kind. The other
  *          parts check that their clients keep working.
  */
 #include "tests/sim/everything/world.h"
 
 #include "broker/metrics/memory_report.h"
+#include "broker/partition/machine.h"
 #include "schema/delete_groups.h"
 #include "schema/offset_commit.h"
 
@@ -18,6 +20,7 @@ enum {
     NOTE_BYTES = 30000,
     FIRST_GROUPS = 72, /* fill most of three brokers with 48 MiB */
     GROUPS_MAX = 96,
+    GROUPS_PER_UNLOAD = 8,
     DELETE_TRIES_MAX = 120,
 };
 
@@ -82,12 +85,29 @@ static void set_up(struct world *w, void *state)
     }
 }
 
+static void unload_coordinators(struct world *w, int broker)
+{
+    const struct node *n = w->cluster.brokers[broker].node;
+
+    for (int i = 0; world_is_up(w, broker) && i < n->core_count; i++) {
+        struct core *c = node_core(n, i);
+
+        (void)core_act_as(c);
+        machines_unload_one(c);
+        env_wake(c->env, c->poller);
+        (void)core_act_as(NULL);
+    }
+}
+
 static void act(struct world *w, void *state)
 {
     struct memory *m = state;
 
     if (m->floods && m->group_count < GROUPS_MAX) {
         add_group(w, m);
+        if (m->group_count % GROUPS_PER_UNLOAD == 1) {
+            unload_coordinators(w, world_any_broker(w));
+        }
     }
 }
 
