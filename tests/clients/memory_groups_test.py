@@ -11,6 +11,7 @@ from batch import batch
 from cli import attempt
 from cluster import Cluster
 from health import finding, is_healthy
+from http_api import Api, with_console
 from memory_flood import FLOOD, MIB, TIMES, flood_tests, join
 from metrics import get, numbers
 from node import RELEASE, Node, Tests, free_port, until
@@ -103,7 +104,7 @@ def small_groups(node):
 def many_groups_of_a_wide_topic_are_listed():
     """An entry for every partition of every group would exceed the command's memory."""
     count, request = 3000, api("offset_commit")
-    with Node(program=RELEASE) as node, Client(node.at) as client:
+    with with_console(Node(program=RELEASE)) as node, Client(node.at) as client:
         client.create("wide", 2000)
         for partition in 0, 7, 1999:
             patiently(client.produce, "wide", partition, batch())
@@ -118,6 +119,8 @@ def many_groups_of_a_wide_topic_are_listed():
         assert listed.returncode == 0, listed.stderr
         rows = [(row["topics"], row["lag"], row["status"]) for row in json.loads(listed.stdout)]
         assert rows == [(1, 3, "unread"), (1, 2, "unread"), (1, 2, "past end")] * (count // 3), rows[:3]
+        page = Api(node.http).page("GET", "/groups", sort="-lag", offset=1, limit=2)
+        assert (page["total"], [row["group"] for row in page["items"]]) == (count, ["0003", "0006"]), page
 
 
 def partitions(node):

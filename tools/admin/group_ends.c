@@ -250,7 +250,9 @@ enum err group_view_ends(struct cli *c, struct group_view *v, enum group_ends wh
         }
         TRY(run_queries(&e));
     }
-    v->at_ms = env_wall_ms(c->env);
+    if (v->at_ms == 0) { /* all slices of a list use one time, so that equal ages stay equal */
+        v->at_ms = env_wall_ms(c->env);
+    }
     for (int32_t i = 0; count > 0 && i < v->count; i++) {
         for (int32_t k = 0; k < v->groups[i].offset_count; k++) {
             if (v->groups[i].offsets[k].place != NO_PLACE) {

@@ -16,7 +16,7 @@
 enum stage { STAGE_LISTED, STAGE_MEMBERS, STAGE_OFFSETS, STAGE_BOUNDS, STAGE_EXACT };
 
 /* A long list is loaded in slices, each of which should take about 1/16 of the command's free memory. */
-enum { FIRST_SLICE_GROUPS = 500, SLICE_GROUPS_MAX = 10000, SLICE_MEMORY_PART = 16 };
+enum { FIRST_SLICE_GROUPS = 64, SLICE_GROUPS_MAX = 10000, SLICE_MEMORY_PART = 16 };
 
 struct order {
     const char *sort;
@@ -186,23 +186,34 @@ static enum err keep_totals(struct arena *arena, struct group_view_group *g)
     return arena->exhausted ? fail(ERR_NOMEM, "out of memory for the list of groups") : OK;
 }
 
-/* Loads the groups up to STAGE_EXACT. A group needs an entry for each partition of its topics, so only one slice has them at a time. */
+/* Ranks the group by its upper bound, and takes it back to STAGE_MEMBERS. */
+static void keep_rank(const struct order *order, struct group_view_group *g)
+{
+    set_ranks(order, g, 1);
+    g->offset_count = 0;
+}
+
+/* Loads the groups up to STAGE_BOUNDS, of which only the ranks are kept, or STAGE_EXACT. A group needs an entry for each partition of
+ * its topics, so only one slice has them at a time. */
 static enum err advance_in_slices(const struct paging *p, struct cli_page_range range,
-                                  enum stage from)
+                                  enum stage from, enum stage to)
 {
     struct arena *lasting = p->cli->arena, scratch;
-    struct cli_page_range slice = {range.first, FIRST_SLICE_GROUPS};
+    struct cli_page_range slice = {range.first, MIN(range.count, (int32_t)FIRST_SLICE_GROUPS)};
     enum err e = advance(p, range, from, STAGE_MEMBERS);
 
     while (e == OK && slice.count > 0) {
         arena_init(&scratch, lasting->bytes_max - MIN(lasting->bytes, lasting->bytes_max));
         p->cli->arena = &scratch;
-        e = advance(p, slice, MAX(from, (enum stage)STAGE_MEMBERS), STAGE_EXACT);
+        e = advance(p, slice, MAX(from, (enum stage)STAGE_MEMBERS), to);
         p->cli->arena = lasting;
         if (e == OK && scratch.exhausted) {
             e = fail(ERR_NOMEM, "out of memory for the offsets of %d groups", slice.count);
         }
         for (int32_t i = 0; e == OK && i < slice.count; i++) {
+            if (to == STAGE_BOUNDS) {
+                keep_rank(p->order, &p->out->groups[slice.first + i]);
+            }
             e = keep_totals(lasting, &p->out->groups[slice.first + i]);
         }
         size_t fit =
@@ -221,6 +232,11 @@ static struct cli_page_range all_of(const struct paging *p)
     return (struct cli_page_range){0, p->out->count};
 }
 
+static bool slices_bounds(const struct paging *p)
+{
+    return p->order->needs == STAGE_BOUNDS && p->out->count > FIRST_SLICE_GROUPS;
+}
+
 /* Expects the groups sorted by their upper bounds. On return the first `wanted` have exact values and their final order. */
 static enum err make_first_exact(const struct paging *p, int32_t wanted)
 {
@@ -230,7 +246,12 @@ static enum err make_first_exact(const struct paging *p, int32_t wanted)
     for (int32_t exact = 0; wanted > 0 && exact < count;) {
         struct cli_page_range next = {exact, MIN(MAX(wanted, exact), count - exact)};
 
-        TRY(advance(p, next, STAGE_BOUNDS, STAGE_EXACT));
+        if (slices_bounds(p)) {
+            group_view_sort(groups + next.first, next.count);
+            TRY(advance_in_slices(p, next, STAGE_MEMBERS, STAGE_EXACT));
+        } else {
+            TRY(advance(p, next, STAGE_BOUNDS, STAGE_EXACT));
+        }
         exact += next.count;
         sort_by(p->order, groups, exact);
         if (exact < count && by_rank(&groups[wanted - 1], &groups[exact]) < 0) {
@@ -255,16 +276,21 @@ static enum err load_page(struct group_view *v, void *context)
         filter(p, reads_topic);
     }
     out->matching = out->count;
-    TRY(advance(p, all_of(p), stage, p->order->needs));
+    if (slices_bounds(p)) {
+        TRY(advance_in_slices(p, all_of(p), stage, STAGE_BOUNDS));
+        qsort(out->groups, (size_t)out->count, sizeof(*out->groups), by_rank);
+    } else {
+        TRY(advance(p, all_of(p), stage, p->order->needs));
+        sort_by(p->order, out->groups, out->count);
+    }
     stage = MAX(stage, p->order->needs);
-    sort_by(p->order, out->groups, out->count);
 
     struct cli_page_range range = cli_page_cut(p->page, out->count);
     if (stage == STAGE_BOUNDS) {
         TRY(make_first_exact(p, range.count == 0 ? 0 : range.first + range.count));
     } else {
         group_view_sort(out->groups + range.first, range.count);
-        TRY(range.count > FIRST_SLICE_GROUPS ? advance_in_slices(p, range, stage)
+        TRY(range.count > FIRST_SLICE_GROUPS ? advance_in_slices(p, range, stage, STAGE_EXACT)
                                              : advance(p, range, stage, STAGE_EXACT));
         sort_by(p->order, out->groups + range.first, range.count);
     }
