@@ -376,3 +376,32 @@ static void on_notice(struct core *home, struct message *m)
     fetch_data_return_chain(home, w->reads);
     w->reads = NULL;
 }
+
+/* ---- for the simulator ---- */
+
+static bool is_at_real_tail(const struct tail_watch *w, const struct fetch_part *part)
+{
+    struct partition *p = w->partition;
+
+    return p != NULL && partition_check_epoch(p, w->epoch) == KAFKA_NONE &&
+           part->offset ==
+               (part->committed ? partition_last_stable(p) : partition_high_watermark(p));
+}
+
+bool tail_watches_miss_change(const struct core *c,
+                              bool (*is_waiting)(const struct fetch_part *part))
+{
+    list_for_each (&c->partitions.tail_watches, link) {
+        const struct tail_watch *w = CONTAINER_OF(link, struct tail_watch, allocated);
+
+        for (const struct list_link *at = list_first(&w->parts); at != NULL && !w->is_notifying;
+             at = list_next(&w->parts, at)) {
+            const struct fetch_part *part = CONTAINER_OF(at, const struct fetch_part, watching);
+
+            if (part->is_at_tail && is_waiting(part) && !is_at_real_tail(w, part)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}

@@ -42,3 +42,9 @@ void tail_watches_publish(struct partition *p);
 void tail_watches_publish_records(struct partition *p, uint64_t new_bytes);
 /* Call before the partition is freed at shutdown. */
 void tail_watches_close(struct partition *p);
+
+/* ---- for the simulator, while no core runs ---- */
+
+/* True if a waiting part on this core has an outdated answer, and no notification is on its way. */
+bool tail_watches_miss_change(const struct core *c,
+                              bool (*is_waiting)(const struct fetch_part *part));

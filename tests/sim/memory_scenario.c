@@ -1,4 +1,7 @@
-/* tests/sim/memory_scenario.c: a durable map and its coordinator on a node whose memory other state takes away. */
+/* tests/sim/memory_scenario.c: a durable map and its coordinator on a node whose memory other state takes away.
+ *
+ * PROMISE  What does not fit waits, and nothing is lost.
+ */
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/maps/durable_map.h"

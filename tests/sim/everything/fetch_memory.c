@@ -1,13 +1,15 @@
 /* tests/sim/everything/fetch_memory.c: consumers that do not read their responses use up the memory for fetches.
  *
  * CHECKED  Always: a core lends no more than its budget and the margin above it, and no fetch stays queued while there is room.
+ *          No fetch keeps waiting at a tail watch after its partition has changed.
  *          In the end: the reader that reads gets every record, although the others may never read again. The counters equal the
  *          records that the logs have really lent, and return to zero once the readers have left.
  * CROWDS   With that option, more fetches wait than fit in memory. They stay within their limit, and return their memory. In the end
  *          those readers all read the topic from its start, after a restart has emptied a leader's cache.
  */
 #include "broker/core/node.h"
-#include "broker/partition/fetch_part.h"
+#include "broker/partition/fetch_wait.h"
+#include "broker/partition/tail_watch.h"
 #include "tests/sim/everything/bulk_reader.h"
 #include "tests/sim/kafka_link.h"
 
@@ -163,6 +165,11 @@ static void check_core(const struct fetch_memory *f, size_t highest_limit, int b
                    broker, f->lent_bytes, f->limit_bytes);
 }
 
+static bool is_waiting(const struct fetch_part *part)
+{
+    return ((const struct fetch *)part->context)->state == FETCH_WAITING;
+}
+
 static void watch(struct world *w, void *state)
 {
     struct memory *m = state;
@@ -181,6 +188,8 @@ static void watch(struct world *w, void *state)
 
             m->highest_limits[b] = MAX(m->highest_limits[b], f->limit_bytes);
             check_core(f, m->highest_limits[b], b);
+            SCENARIO_CHECK(!tail_watches_miss_change(node_core(n, i), is_waiting),
+                           "a waiting fetch on broker %d was not woken", b);
         }
     }
 }
