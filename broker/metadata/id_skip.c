@@ -6,7 +6,6 @@
 
 #include "broker/core/node.h"
 #include "broker/image/schema_ids.h"
-#include "broker/image/schema_missing.h"
 #include "broker/image/schema_reservation.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/producer_id_floor.h"
@@ -27,29 +26,6 @@ static struct schema_change mark(struct schema_name_room *room, const char *pref
     return (struct schema_change){
         SCHEMA_SETTING_PUT,
         .setting = {SCHEMA_SETTING_CONFIG, schema_reservation_scope(room, prefix, holder), value}};
-}
-
-/* The holder for schemas that this cluster has lost. If all topics mirror one source, that source may supply them again. Any other
- * topic may have records whose schemas came from a lost import. */
-static struct bytes holder_of_lost(struct schema_name_room *room, const struct image *image)
-{
-    const struct link_record *first = NULL;
-
-    for (int32_t i = 0; i < image_topic_count(image); i++) {
-        const struct image_topic *topic = image_topic_at(image, i);
-        const struct mirror_record *mirror = image_mirror(image, topic->id);
-        const struct link_record *link =
-            mirror_is_writable(mirror) ? NULL : image_link_by_id(image, mirror->link_id);
-
-        if (topic->internal) {
-            continue;
-        }
-        first = first == NULL ? link : first;
-        if (link == NULL || !schema_links_share_registry(first, link)) {
-            return SCHEMA_HOLDER_SELF;
-        }
-    }
-    return first == NULL ? SCHEMA_HOLDER_SELF : schema_holder_of_link(room, first);
 }
 
 static void put_mark(struct metadata *m, const char *prefix, struct bytes holder,
@@ -86,7 +62,7 @@ void metadata_store_old_reservations(struct metadata *m)
         }
     }
     if (m->core->node->quorum_term > 0) { /* the quorum was rebuilt */
-        put_mark(m, SCHEMA_RESERVED_PREFIX, holder_of_lost(&room, image), SCHEMA_MARK_CONFIG);
+        put_mark(m, SCHEMA_RESERVED_PREFIX, SCHEMA_HOLDER_SELF, SCHEMA_MARK_CONFIG);
     }
 }
 
@@ -98,14 +74,13 @@ static bool must_leave_range(const struct image *image, struct schema_change *ou
 
 void schema_ids_leave_range_in(struct image_edit *edit)
 {
-    struct schema_name_room name, scope;
-    const struct bytes holder = holder_of_lost(&name, image_edit_image(edit));
+    struct schema_name_room scope;
     struct schema_change change;
 
     if (image_allows(image_edit_image(edit), FEATURE_LEVEL_2)) {
-        change = mark(&scope, SCHEMA_RESERVED_PREFIX, holder, SCHEMA_MARK_CONFIG);
+        change = mark(&scope, SCHEMA_RESERVED_PREFIX, SCHEMA_HOLDER_SELF, SCHEMA_MARK_CONFIG);
         image_edit_schemas(edit, &change);
-        change = mark(&scope, SCHEMA_RELEASED_PREFIX, holder, BYTES_NULL);
+        change = mark(&scope, SCHEMA_RELEASED_PREFIX, SCHEMA_HOLDER_SELF, BYTES_NULL);
         image_edit_schemas(edit, &change);
     }
     if (must_leave_range(image_edit_image(edit), &change)) {
@@ -124,11 +99,9 @@ void metadata_skip_schema_ids(struct metadata *m)
 
 void metadata_skip_ids(struct metadata *m)
 {
-    struct schema_name_room room;
-
     /* Only the object store can bring back records that are newer than a backup's schemas. */
     if (image_record_count(metadata_draft(m), RECORDS_REMOTE_FOLDER) > 0) {
-        metadata_reserve_schema_ids(m, holder_of_lost(&room, metadata_draft(m)));
+        metadata_reserve_schema_ids(m, SCHEMA_HOLDER_SELF);
     }
     metadata_skip_schema_ids(m);
     metadata_put_producer_id_floor(m,

@@ -192,27 +192,23 @@ def a_rebuilt_quorum_leaves_the_old_range():
         assert "Next" in retry(nodes.at(3), "schema", "get", "orders-value")
 
 
-def a_rebuilt_quorum_trusts_its_link_only_if_all_topics_are_mirrors():
-    for has_own_topic in False, True:
-        with Nodes() as nodes, Node() as source:
-            listed_cluster(nodes)
-            at = nodes.at(3)
-            weir(source.at, "topic", "create", "orders", "-p", "1")
-            retry(at, "link", "create", "dr", "--source", source.at, "--if-not-exists")
-            retry(at, "topic", "describe", "orders")
-            if has_own_topic:
-                weir(at, "topic", "create", "own", "-p", "1")
-                retry(at, "topic", "describe", "own")
-            for number in 3, 2, 1:
-                nodes[number].end(signal.SIGKILL)
-            recover(nodes, 3, "--yes")
-            for number in 3, 2, 1:
-                nodes[number].begin().wait()
-            weir(source.at, "produce", "orders", "--value-schema", str(add(source.at, "orders-value", record("Order"))), '{"f":1}')
-            until(lambda: attempt(at, "consume", "orders", "-e").stdout, "the record")
-            assert (rows(at, "schema", "list") == []) == has_own_topic
-            weir(at, "schema", "config", "--compatibility", "none", "weir-released-ids/this-cluster")
-            retry(at, "schema", "get", "orders-value")
+def a_rebuilt_quorum_reserves_ids_against_its_own_link():
+    with Nodes() as nodes, Node() as source:
+        listed_cluster(nodes)
+        at = nodes.at(3)
+        weir(source.at, "topic", "create", "orders", "-p", "1")
+        retry(at, "link", "create", "dr", "--source", source.at, "--if-not-exists")
+        retry(at, "topic", "describe", "orders")
+        for number in 3, 2, 1:
+            nodes[number].end(signal.SIGKILL)
+        recover(nodes, 3, "--yes")
+        for number in 3, 2, 1:
+            nodes[number].begin().wait()
+        weir(source.at, "produce", "orders", "--value-schema", str(add(source.at, "orders-value", record("Order"))), '{"f":1}')
+        until(lambda: attempt(at, "consume", "orders", "-e").stdout, "the record")
+        assert rows(at, "schema", "list") == []
+        weir(at, "schema", "config", "--compatibility", "none", "weir-released-ids/this-cluster")
+        retry(at, "schema", "get", "orders-value")
 
 
 def an_import_needs_force_for_an_id_that_records_use():
@@ -241,6 +237,6 @@ if __name__ == "__main__":
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
     if os.environ.get("WEIR_DEPTH") in ("ci", "thorough"):
-        tests.test(a_rebuilt_quorum_trusts_its_link_only_if_all_topics_are_mirrors)
+        tests.test(a_rebuilt_quorum_reserves_ids_against_its_own_link)
     tests.test(an_import_needs_force_for_an_id_that_records_use)
     tests.end()
