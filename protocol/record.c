@@ -40,12 +40,14 @@ __attribute__((always_inline)) static inline bool take_field(struct varint_reade
     return true;
 }
 
-static bool take_header(struct varint_reader *r, struct record_header *out)
+__attribute__((always_inline)) static inline bool take_header(struct varint_reader *r,
+                                                              struct record_header *out)
 {
     return take_field(r, &out->key) && out->key.at != NULL && take_field(r, &out->value);
 }
 
-static inline bool take_headers(struct varint_reader *r, struct record *out)
+__attribute__((always_inline)) static inline bool take_headers(struct varint_reader *r,
+                                                               struct record *out)
 {
     struct record_header h;
 
