@@ -356,13 +356,13 @@ static inline enum err env_send(struct env *e, int socket, const struct env_slic
 {
     return e->v->send(e, socket, slices, count, sent);
 }
-/* Unwatch it first. */
 /* From now on, pollers need not report the socket as readable until it holds this many bytes; 0 restores the default. The end of the
  * stream, an error and a full receive buffer are still reported, and env_receive() still returns whatever has arrived. */
 static inline void env_set_receive_threshold(struct env *e, int socket, uint32_t bytes)
 {
     e->v->set_receive_threshold(e, socket, bytes);
 }
+/* Unwatch it first. */
 static inline void env_close_socket(struct env *e, int socket)
 {
     e->v->close_socket(e, socket);
