@@ -18,6 +18,8 @@ static int64_t limit_of(const struct layout *l, int leader, int successor, bool 
     uint64_t other_racks = l->members & ~l->nodes[leader].rack;
     int64_t choices =
         MAX(node_count_of(other_racks != 0 ? other_racks : l->members & ~node_bit(leader)), 1);
+
+    ASSERT(choices > 0);
     int64_t even = (leaders->nodes[leader].value + choices - 1) / choices;
 
     even += for_copy ? (even + 2) / 3 : 0;

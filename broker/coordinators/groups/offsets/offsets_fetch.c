@@ -109,6 +109,7 @@ static void answer_topics(struct offsets_fetch *f, const struct offset_fetch_req
 static void withhold(struct offsets_fetch *f, const struct image_topic *t,
                      struct offset_fetch_response_group_partition *out)
 {
+    ASSERT(t != NULL);
     const struct leader leader = leader_of(t, out->partition_index);
     const struct image_broker *broker = image_broker_find(groups_image(f->g), leader.broker);
 
