@@ -124,6 +124,22 @@ SCENARIO(bands_find_duplicates_of_spilled_ids, SIM_FEW_SEEDS)
     bands_stage_end(&s);
 }
 
+SCENARIO(bands_take_no_memory_that_producers_still_hold, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+    struct memory_budget *budget = ARENA_NEW(run->arena, struct memory_budget);
+
+    memory_budget_init(budget, 64 << 20, 32 << 20, 1);
+    budget->minimum_bytes[MEMORY_DEDUPLICATION] = 0;
+    budget->lent_bytes[MEMORY_PRODUCERS] = memory_budget_safe_bytes(budget);
+    bands_stage_begin(&s, DEDUP);
+    squeeze(s.cluster.brokers[0].node, budget, MEMORY_DEDUPLICATION);
+    bands_stage_run_for(&s, 4ULL * SECOND_US);
+    SCENARIO_CHECK(id_memory(&s, 0).evictions > 0, "no id was spilled");
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
+}
+
 SCENARIO(bands_remember_ids_across_restarts, SIM_FEW_SEEDS)
 {
     struct bands_stage s = stage_of(run, 1);

@@ -5,6 +5,7 @@
 #include "broker/queues/bands/band_files.h"
 
 #include "base/mem.h"
+#include "broker/queues/bands/band_room.h"
 
 #include <stdio.h>
 
@@ -228,7 +229,8 @@ static enum err load_ids(struct env *env, const char *dir, struct band_files *fi
            files->rules.now_ms - s->blocks.at[first].newest_ms >= files->rules.window_ms) {
         count -= s->blocks.at[first++].count;
     }
-    if (!memory_try_charge(&files->account, (size_t)count * BAND_ID_MEMORY_BYTES) ||
+    if ((size_t)count * BAND_ID_MEMORY_BYTES > band_ids_room(&files->account) ||
+        !memory_try_charge(&files->account, (size_t)count * BAND_ID_MEMORY_BYTES) ||
         band_ids_reserve(&files->ids, (uint32_t)count, &files->rules) != OK) {
         files->account.evictions = (uint64_t)count;
         first = s->blocks.len;

@@ -6,6 +6,7 @@
 #include "broker/queues/bands/band_store.h"
 
 #include "broker/core/core.h"
+#include "broker/queues/bands/band_room.h"
 #include "storage/retention.h"
 
 enum {
@@ -26,7 +27,8 @@ static struct memory_account *account_of(const struct band_index *x, enum memory
 
 static bool is_short(const struct band_index *x, enum memory_kind kind)
 {
-    return memory_excess(account_of(x, kind), SPILL_PERCENT) > 0;
+    return memory_excess(account_of(x, kind), SPILL_PERCENT) > 0 ||
+           (kind == MEMORY_DEDUPLICATION && band_ids_room(account_of(x, kind)) == 0);
 }
 
 static bool ids_are_full(const struct band_index *x)
@@ -112,7 +114,7 @@ static bool cannot_grow(const struct band_index *x, const struct band_id_rules *
     return ids->capacity >= BAND_STEP_RECORDS && ids->capacity < band_ids_max(rules) &&
            ids->count + BAND_STEP_RECORDS > ids->capacity &&
            2 * (size_t)ids->capacity * BAND_ID_MEMORY_BYTES >
-               memory_room(account_of(x, MEMORY_DEDUPLICATION));
+               band_ids_room(account_of(x, MEMORY_DEDUPLICATION));
 }
 
 /* A record that repeats a deleted id can be indexed long after the window: on a replica that lags, or again after a restart. */
