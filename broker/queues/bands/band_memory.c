@@ -31,9 +31,14 @@ static bool is_short(const struct band_index *x, enum memory_kind kind)
            (kind == MEMORY_DEDUPLICATION && band_ids_room(account_of(x, kind)) == 0);
 }
 
+/* Without room, only about one index at a time may take a step. */
 static bool ids_are_full(const struct band_index *x)
 {
-    return memory_pressure(account_of(x, MEMORY_DEDUPLICATION)) == MEMORY_PRESSURE_FULL;
+    const struct memory_account *a = account_of(x, MEMORY_DEDUPLICATION);
+
+    return memory_pressure(a) == MEMORY_PRESSURE_FULL ||
+           (band_ids_room(a) == 0 && memory_budget_used(a->budget, a->kind) >
+                                         (size_t)BAND_STEP_RECORDS * BAND_ID_MEMORY_BYTES);
 }
 
 /* Updates the bytes charged to a memory account. Returns true if the amount has changed. */
