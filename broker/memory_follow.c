@@ -25,6 +25,7 @@ enum {
     STEP_BYTES = 256 << 10,
     REQUEST_STEP_PART = 16, /* smaller changes of the state leave the request buffers as they are */
     REFRESH_US = 100 * 1000,
+    GAPS_US = 1000 * 1000,
     LOG_US = 60 * 1000 * 1000,
     INDEX_BYTES_MIN = 1536, /* the part of MEMORY_PARTITION_BYTES that is for the log's state */
     INDEX_PERCENT = 70,     /* index samples are thinned out before health would warn */
@@ -168,6 +169,16 @@ static void return_freed(struct core *c, size_t state_bytes)
     }
 }
 
+/* Traffic leaves free pages in the heap. An overfull node cannot keep them until it is idle. */
+static void return_gaps(struct core *c)
+{
+    const bool is_due = c->memory_seen.refresh_us / GAPS_US != (c->now_us + REFRESH_US) / GAPS_US;
+
+    if (c->index == 0 && is_due && memory_is_overfull(&c->node->memory)) {
+        (void)spare_memory_return(c);
+    }
+}
+
 /* Buffers can grow by megabytes in one turn, so a node with too much state checks in every turn. */
 static void unload_if_short(struct core *c)
 {
@@ -185,6 +196,7 @@ bool memory_follow(struct core *c)
     size_t state_bytes = settle(c), bytes = state_bytes + c->memory[MEMORY_LOG_CACHE].bytes;
 
     if (c->now_us >= seen->refresh_us || distance(seen->bytes, bytes) >= STEP_BYTES) {
+        return_gaps(c);
         seen->refresh_us = c->now_us + REFRESH_US;
         seen->bytes = bytes;
         set_limits(c);
