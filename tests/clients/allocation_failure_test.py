@@ -35,14 +35,17 @@ DEPTH, ROUNDS = int(os.environ.get("WEIR_FAILURE_DEPTH", "2")), int(os.environ.g
 ATTEMPTS_MAX, REQUEST_S, PAUSES_S = 500, 2, (0.1, 0.4, 1)
 FAILED_REQUEST = (OSError, Refused, SqsError, http.client.HTTPException, ValueError, SyntaxError, LookupError)
 AVRO = json.dumps({"type": "record", "name": "R", "fields": [{"name": "n", "type": "int"}]})
-PAGES = """session cluster health nodes quorum disks stats clients permissions?topic=@ partitions reassignments topics topic-summaries
-    topics/@ topics/@/offsets topics/@/traffic topics/@/records topics/archive topics/archive/records topics/typed/records topics/inbound
-    settings?topic=@ setting-descriptions groups groups/@ groups/@-c groups/@-n groups/@-s groups/@-q groups/@-c/events queues
-    queues/@-q/traffic queues/@-q/inflight dead-letters dead-letters/@-q subjects subjects/@-value subjects/@-value/schema
-    subjects/@-value/referrers subjects/@-value/diff?from=1&to=1 schema-uses?id=1 transactions transactions/@ links links/in users acls
-    quotas""".split()
-REMOVALS = """groups/@ settings?topic=@&name=retention.ms subjects/@-value links/@ users/@ acls?principal=@
-    quotas?user=@&name=producer_byte_rate topics/@""".split()
+PAGES = [
+    "session", "cluster", "health", "nodes", "quorum", "disks", "stats", "clients", "permissions?topic=@", "partitions", "reassignments",
+    "topics", "topic-summaries", "topics/@", "topics/@/offsets", "topics/@/traffic", "topics/@/records", "topics/archive",
+    "topics/archive/records", "topics/typed/records", "topics/inbound", "settings?topic=@", "setting-descriptions", "groups", "groups/@",
+    "groups/@-c", "groups/@-n", "groups/@-s", "groups/@-q", "groups/@-c/events", "queues", "queues/@-q/traffic", "queues/@-q/inflight",
+    "dead-letters", "dead-letters/@-q", "subjects", "subjects/@-value", "subjects/@-value/schema", "subjects/@-value/referrers",
+    "subjects/@-value/diff?from=1&to=1", "schema-uses?id=1", "transactions", "transactions/@", "links", "links/in", "users", "acls",
+    "quotas"]
+REMOVALS = [
+    "groups/@", "settings?topic=@&name=retention.ms", "subjects/@-value", "links/@", "users/@", "acls?principal=@",
+    "quotas?user=@&name=producer_byte_rate", "topics/@"]
 
 
 def creations(name, source):

@@ -20,17 +20,18 @@ from sqs_client import Sqs
 PARTITIONS, WAIT_MS, FLOOD_HOST = 1000, 30000, "127.0.0.2"
 FILES = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 SQS, SECURED = free_port(), free_port()
+API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 0, -1)
 
 
 def count_for(node, kind, bytes_each):
     return int(TIMES * node.figure("allowed_bytes", kind) / bytes_each)
 
 
-def check_full(node, kind, user=FLOOD.decode()):
+def check_full(node, kind, user=None):
     until(lambda: node.figure("refusals_total", kind) + node.figure("evictions_total", kind) > 0, f"{kind} is full")
     with open(f"{node.data}/log", encoding="utf-8") as log:
         [line, *_] = [line for line in log if "memory is full" in line and f"kind={kind} " in line]
-    assert user in line, line
+    assert (FLOOD.decode() if user is None else user) in line, line
 
 
 def check_freed(node, kind):
@@ -138,7 +139,7 @@ def open_many(node, kind, bytes_each, port, greet):
     check_freed(node, kind)
 
 
-def ask(line, request=struct.pack(">ihhih", 10, 18, 0, 0, -1)):
+def ask(line, request=API_VERSIONS):
     line.sendall(request)
     if not line.recv(MIB // 16):
         raise ConnectionError

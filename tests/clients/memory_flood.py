@@ -113,7 +113,7 @@ class Ordinary(threading.Thread):
                 began = time.monotonic()
                 self.round()
                 self.slowest_s = max(self.slowest_s, time.monotonic() - began)
-        except Exception as error:  # pylint: disable=broad-except
+        except Exception as error:  # noqa: BLE001 - the main thread reports it
             self.error = error
 
     def __enter__(self):

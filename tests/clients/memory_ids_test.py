@@ -5,7 +5,13 @@ The full floods run in a cgroup, with WEIR_FLOOD or WEIR_DEPTH=thorough. Otherwi
 """
 import os
 
-from id_floods import aborted_transactions, deduplication_ids, share_groups, short_lived_producers, trimmed_producers
+from id_floods import (
+    aborted_transactions,
+    deduplication_ids,
+    share_groups,
+    short_lived_producers,
+    trimmed_producers,
+)
 from memory_flood import MIB, flood_tests
 from metrics import numbers
 from node import RELEASE, Node, Tests, free_port

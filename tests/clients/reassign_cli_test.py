@@ -6,7 +6,20 @@ import signal
 import tempfile
 
 from acl_cluster import AUTHORIZER
-from cli import DENIED, INTERRUPTED, NOT_FOUND, PARTLY, REFUSED, USAGE, Running, attempt, command, retry, rows, weir
+from cli import (
+    DENIED,
+    INTERRUPTED,
+    NOT_FOUND,
+    PARTLY,
+    REFUSED,
+    USAGE,
+    Running,
+    attempt,
+    command,
+    retry,
+    rows,
+    weir,
+)
 from cluster import Cluster, create
 from node import WAIT_S, Node, Tests, until
 

@@ -46,7 +46,7 @@ TEST(no_core_is_chosen_after_a_failed_allocation)
 {
     log_level_set(LOG_ERROR);
     for (uint64_t nth = 1; nth <= 2; nth++) {
-        struct partition_cores t = {0};
+        struct partition_cores t = {.is_frozen = false};
 
         (void)mem_fail_nth(nth);
         CHECK(partition_cores_edit(&t, id_of(0), 1) == NULL);

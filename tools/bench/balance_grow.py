@@ -37,7 +37,7 @@ class GrowingCluster(SizedCluster):
 
     def sizes(self) -> dict[tuple[int, str, int], int]:
         """The bytes of each replica, by node, topic and partition."""
-        found = {}
+        found: dict[tuple[int, str, int], int] = {}
         for node in self.processes:
             with Client(self.addresses[node]) as client:
                 for topic in client.call("describe_log_dirs", 4, topics=None)["results"][0]["topics"]:
