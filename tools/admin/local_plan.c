@@ -62,14 +62,23 @@ static int add_node(struct snapshot *s, int32_t id)
                                 .capacity = is_up ? n->disk : PLANNER_UNKNOWN,
                                 .free = is_up ? n->disk_free : PLANNER_UNKNOWN};
     if (is_up && n->disk < 0 && !to->leaving) {
-        if (!cli_has(s->cli, CLI_OPT_FORCE)) {
-            return cli_fail(
-                s->cli, CLI_REFUSED,
-                "node %d does not report its free space; --force assumes that it has enough", id);
-        }
-        to->capacity = to->free = UNREPORTED_DISK_BYTES;
+        cli_note(s->cli, "warning: node %d does not report its free space, so check it yourself",
+                 id);
     }
     return CLI_OK;
+}
+
+/* The planner avoids disks of unknown size. If no node reports one, as in Kafka before 3.3, all count as equal and large enough. */
+static void assume_disks(struct snapshot *s)
+{
+    for (int32_t i = 0; i < s->input.node_count; i++) {
+        if (s->nodes[i].capacity > 0) {
+            return;
+        }
+    }
+    for (int32_t i = 0; i < s->input.node_count; i++) {
+        s->nodes[i].capacity = s->nodes[i].free = UNREPORTED_DISK_BYTES;
+    }
 }
 
 static int add_partition(struct snapshot *s, struct bytes topic,
@@ -171,6 +180,7 @@ static int take_snapshot(struct cli *c, struct snapshot *s)
     for (int32_t i = 0; i < m->topics.len; i++) {
         CLI_TRY(add_topic(s, &m->topics.at[i], &sizes, &topics[i]));
     }
+    assume_disks(s);
     qsort(s->nodes, (size_t)s->input.node_count, sizeof(s->nodes[0]), sort_compare_i32);
     s->input.nodes = s->nodes;
     s->input.topics = topics;
