@@ -25,7 +25,8 @@ static void draw(struct world *w, void *state)
                     : world_option(w, "level_4", 15)              ? FEATURE_LEVEL_4
                                                                   : FEATURE_LEVEL_LATEST;
     l->is_raised = l->next_limit < FEATURE_LEVEL_LATEST && world_option(w, "level_raised", 75);
-    l->holder = world_any_broker(w);
+    /* Any other broker might join after the level has risen, and would be refused. */
+    l->holder = world_any_broker(w) % CLUSTER_VOTERS_MAX;
 }
 
 static void starting(struct world *w, void *state, int broker)
