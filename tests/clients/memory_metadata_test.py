@@ -107,7 +107,7 @@ def a_full_follower_installs_a_snapshot():
                 set_groups(0, str(50001 + change))
         follower.start()
         until(lambda: "loaded the metadata from a snapshot" in follower.log_while_running(), "the snapshot is installed")
-        assert peak_bytes(follower) < 100 * MIB, f"{peak_bytes(follower) // MIB} MiB leave no room for traffic"
+        assert peak_bytes(follower) < 90 * MIB, f"{peak_bytes(follower) // MIB} MiB leave no room for traffic"
 
 
 tests = Tests()
