@@ -116,7 +116,7 @@ static void call(struct stage *s, int16_t api, const void *in, void *out,
 static struct describe_balancer_response status(struct stage *s)
 {
     struct describe_balancer_request in;
-    struct describe_balancer_response out;
+    struct describe_balancer_response out = {0};
 
     describe_balancer_request_init(&in);
     call(s, API_DESCRIBE_BALANCER, &in, &out, &out.error_code);
@@ -126,7 +126,7 @@ static struct describe_balancer_response status(struct stage *s)
 static struct alter_balancer_response alter(struct stage *s, struct alter_balancer_request in,
                                             enum kafka_error expected)
 {
-    struct alter_balancer_response out;
+    struct alter_balancer_response out = {0};
     struct bytes topic = BYTES(TOPIC);
 
     if (in.action == BALANCER_SET_FACTOR || in.action == BALANCER_UNPIN) {
