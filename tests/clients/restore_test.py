@@ -316,6 +316,9 @@ def a_copy_of_three_nodes_deletes_nothing_at_level_4():
         stopped.set()
         assert topic_keys(store) == before
         kill(cluster.members)
+        until(lambda: "is a copy" in attempt(cluster.at, "cluster", "health").stdout, "the copy's state after a restart")
+        assert topic_keys(store) == before
+        retry(cluster.at, "config", "unset", "weir.remote.detected.copy")
         until(lambda: not topic_keys(store), "the takeover of the stopped heartbeat")
 
 
