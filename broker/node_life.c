@@ -33,6 +33,7 @@
 #include "broker/security/sasl_server.h"
 #include "schema/dispatch.h"
 #include "storage/plog_producers.h"
+#include "storage/rollback_guard.h"
 #include "storage/store.h"
 
 #include <stdio.h>
@@ -453,13 +454,13 @@ static void parts_free(struct node *n)
 }
 
 /* Keeps the cause in c->disk_why: what made the store refuse, now or before; else what was said last. */
-static enum err store_stop(struct core *c)
+static enum err store_stop(struct core *c, bool *is_saved)
 {
     err_crumbs_reset();
-    if (c->feature_level < FEATURE_LEVEL_5) {
+    if (c->feature_level < FEATURE_LEVEL_5 && rollback_guard_exists(c->env, c->node->data_dir)) {
         store_prepare_rollback(c->store);
     }
-    enum err e = store_close(c->store);
+    enum err e = store_close_saving(c->store, is_saved);
     c->store = NULL;
     if (e != OK && c->disk_why[0] == '\0') {
         (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_cause(e));
@@ -484,19 +485,26 @@ enum err node_stop(struct node *n)
     if (rejoin_save(n) != OK) { /* the next start is refused again, and retries */
         log_error("cannot update meta.properties", "reason=\"%s\"", err_crumb());
     }
+    bool is_saved = true;
+
     for (int i = 0; i < n->core_count; i++) {
         struct core *c = n->cores[i];
         if (c->store == NULL) {
+            is_saved = false;
             continue;
         }
         (void)core_act_as(c);
-        enum err e = store_stop(c);
+        enum err e = store_stop(c, &is_saved);
         if (result == OK && e != OK) {
             result = e;
             why = c->disk_why;
         }
     }
     (void)core_act_as(NULL);
+    if (is_saved && rollback_guard_remove(n->env, n->data_dir) != OK) {
+        log_warn("cannot prepare a rollback; before one, start and stop this version again",
+                 "reason=\"%s\"", err_crumb());
+    }
     return result == OK ? rejoin_outcome(n) : fail(result, "%s", why);
 }
 

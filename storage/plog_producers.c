@@ -18,6 +18,7 @@
 #include "storage/plog_task.h"
 #include "storage/producers/aborted_spill.h"
 #include "storage/producers/spill_job.h"
+#include "storage/rollback_guard.h"
 #include "storage/storage_internal.h"
 
 enum {
@@ -72,6 +73,7 @@ struct spill_task {
     struct plog *log;
     uint64_t version;
     struct spill_job job;
+    char data_dir[ENV_PATH_BYTES];
 };
 
 /* ---- accounting ---- */
@@ -373,6 +375,7 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
 {
     struct spill_task *t = CONTAINER_OF(pt, struct spill_task, task);
 
+    TRY(t->job.kind == SPILL_WRITE ? rollback_guard_set(env, t->data_dir) : OK);
     return spill_job_run(&t->job, env, dir);
 }
 
@@ -444,6 +447,7 @@ static void task_start(struct spill_work *w, bool writes)
     }
     t->task = (struct plog_task){task_work, task_done};
     t->log = l;
+    memcpy(t->data_dir, l->store->data_dir, strlen(l->store->data_dir) + 1);
     t->job.is_aborted = writes && w->writes_aborted;
     t->version = spill_version(l);
     const int percent = is_above(l->store, SPILL_PERCENT) ? 50 : surplus_percent(l);
@@ -711,6 +715,9 @@ enum err spill_at_open(struct plog *l, bool is_last)
     spill_count(l);
     spill_aborted_blocking(l, is_last);
     TRY(spill_blocking(l, is_last));
+    if (is_last && producers_file_count(l->producers) > 0) {
+        TRY(rollback_guard_set(l->store->env, l->store->data_dir));
+    }
     spill_count(l);
     return is_last && cannot_fit(l) ? fail(ERR_IO,
                                            "its transactions do not fit in memory, and cannot move "

@@ -22,10 +22,11 @@ void store_prepare_rollback(struct store *s)
     s->spill.prepares_rollback = true;
 }
 
+/* A log without spill files counts too, because its last checkpoint may list files that have expired since. */
 bool rollback_needs_checkpoint(const struct plog *l)
 {
     return l->store->spill.prepares_rollback && l->start > 0 &&
-           producers_file_count(l->producers) > 0;
+           (producers_file_count(l->producers) > 0 || producers_count(l->producers) > 0);
 }
 
 static enum err merge(struct spill_reader *r, const struct spilled_batch *b)
@@ -99,5 +100,6 @@ enum err rollback_checkpoint_take(struct plog *l)
     }
     log_error("cannot prepare a rollback; before one, start and stop this version with more memory",
               "topic=%s partition=%d error=%s", l->topic, l->key.partition, err_name(e));
+    l->store->spill.prepares_rollback = false; /* the rollback guard stays */
     return checkpoint_take(l);
 }

@@ -75,6 +75,9 @@ static bool needs_sync(const struct plog *l)
 
 static void checkpoint_failed(const struct plog *l, const char *why)
 {
+    if (rollback_needs_checkpoint(l)) {
+        l->store->spill.prepares_rollback = false; /* the rollback guard stays */
+    }
     log_warn("cannot write a checkpoint; the next startup will scan more of the log",
              "log=%s-%" PRId32 ": %s", l->topic, l->key.partition, why == NULL ? "" : why);
 }
@@ -158,6 +161,8 @@ static void checkpoint_all(struct store *s)
         any = any || wants;
         if (wants && checkpoint_now(l, &to_sync) != OK) {
             checkpoint_failed(l, err_crumb());
+        } else if (!wants && rollback_needs_checkpoint(l)) {
+            checkpoint_failed(l, "the log is corrupt or has failed");
         }
         buf_deinit(&l->checkpoint);
         buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);

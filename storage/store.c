@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/memory_budget.h"
+#include "storage/rollback_guard.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -493,7 +494,7 @@ static enum err close_cleanly(struct store *s)
                      s->cause, s->stats.failed_logs);
 }
 
-enum err store_close(struct store *s)
+enum err store_close_saving(struct store *s, bool *is_saved)
 {
     lanes_free(s);
     drain(s);
@@ -503,6 +504,14 @@ enum err store_close(struct store *s)
     scrub_close(s);
     reserve_close(s);
     enum err e = close_cleanly(s);
+    *is_saved = *is_saved && e == OK && s->spill.prepares_rollback;
     store_free(s);
     return e;
+}
+
+enum err store_close(struct store *s)
+{
+    bool is_saved = false;
+
+    return store_close_saving(s, &is_saved);
 }

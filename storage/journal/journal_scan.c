@@ -15,6 +15,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/rollback_guard.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -131,8 +132,8 @@ static bool parse_name(const char *name, uint64_t *incarnation)
     size_t len = strlen(name);
     int64_t n;
 
-    if (dash == NULL || len >= sizeof(((struct recovered_file *)0)->name) ||
-        len < sizeof(journal_suffix) ||
+    if (dash == NULL || strcmp(name, ROLLBACK_GUARD_NAME) == 0 ||
+        len >= sizeof(((struct recovered_file *)0)->name) || len < sizeof(journal_suffix) ||
         strcmp(name + len - (sizeof(journal_suffix) - 1), journal_suffix) != 0 ||
         bytes_to_i64((struct bytes){(const uint8_t *)name, (size_t)(dash - name)}, &n) != OK ||
         n < 0) {
