@@ -251,7 +251,7 @@ SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
 }
 
 /* Deletes the originals of some duplicates that no reader has passed yet. */
-static void delete_originals(struct bands_stage *s, int leader)
+static bool try_delete_originals(struct bands_stage *s, int leader)
 {
     struct delete_records_request rq;
     struct delete_records_response rs;
@@ -264,9 +264,61 @@ static void delete_originals(struct bands_stage *s, int leader)
     rq.topics.at[0].name = BYTES(BANDS_TOPIC);
     rq.topics.at[0].partitions = delete_records_request_partitions_new(s->cluster.run->arena, 1);
     rq.topics.at[0].partitions.at[0].offset = s->deleted_to;
-    SCENARIO_CHECK(script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs) &&
-                       rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE,
-                   "the trim has failed");
+    SCENARIO_CHECK(script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs), "no response");
+    return rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE;
+}
+
+static void delete_originals(struct bands_stage *s, int leader)
+{
+    SCENARIO_CHECK(try_delete_originals(s, leader), "the trim has failed");
+}
+
+static void fail_index_writes(const struct bands_stage *s)
+{
+    sim_disk_fault_add(sim_node_disk(s->cluster.brokers[0].machine),
+                       &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                .path_part = ".lanes",
+                                                .nth = 1,
+                                                .for_ever = true,
+                                                .err = ERR_NOSPACE});
+}
+
+SCENARIO(bands_keep_records_whose_ids_cannot_be_written, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    bands_stage_begin(&s, DEDUP);
+    fail_index_writes(&s);
+    bands_stage_run_for(&s, 2ULL * SECOND_US);
+    (void)try_delete_originals(&s, 0);
+    restart(&s, 0);
+    sim_disk_faults_clear(sim_node_disk(s.cluster.brokers[0].machine));
+    sim_run_for(run->sim, 2ULL * SECOND_US);
+    delete_originals(&s, 0);
+    s.takes = true;
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
+}
+
+SCENARIO(bands_keep_records_of_an_idle_queue_only_until_their_ids_expire, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    bands_stage_begin(&s, DEDUP);
+    fail_index_writes(&s);
+    script_create(s.client, &(struct script_topic){"idle",
+                                                   1,
+                                                   {0},
+                                                   1,
+                                                   {"weir.queue", "true", "weir.queue.dedup.ms",
+                                                    "20000", "retention.ms", "1000"}});
+    (void)script_produce(s.client, 0, &(struct script_batch){"idle", 0, -1, 10, 5});
+    sim_run_for(run->sim, 15ULL * SECOND_US);
+    SCENARIO_CHECK(plog_start(script_replica(s.client, 0, "idle", 0)->log) == 0, "deleted early");
+    sim_run_for(run->sim, 30ULL * SECOND_US);
+    SCENARIO_CHECK(plog_start(script_replica(s.client, 0, "idle", 0)->log) == 5, "never deleted");
+    bands_stage_end(&s);
 }
 
 /* The only replica loses power right after a trim, and is then moved twice, perhaps after the records were erased. */

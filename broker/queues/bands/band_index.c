@@ -48,6 +48,11 @@ void band_index_wake_later(struct band_index *x)
     }
 }
 
+static bool cannot_write(const struct band_index *x)
+{
+    return x->has_write_failed || x->state == BAND_INDEX_LOAD_FAILED;
+}
+
 void band_index_fail(struct band_index *x, const char *what, enum err e)
 {
     const struct partition *p = x->partition;
@@ -55,8 +60,11 @@ void band_index_fail(struct band_index *x, const char *what, enum err e)
     if (x->warned_us == 0 || p->core->now_us - x->warned_us >= WARN_US) {
         x->warned_us = p->core->now_us;
         log_warn("the index of a queue has failed, retrying",
-                 "topic=%.*s partition=%d step=%s error=%s: %s", BYTES_ARG(p->topic),
-                 p->key.partition, what, err_name(e), err_cause(e));
+                 "topic=%.*s partition=%d step=%s error=%s: %s%s", BYTES_ARG(p->topic),
+                 p->key.partition, what, err_name(e), err_cause(e),
+                 cannot_write(x) && p->settings.queue.dedup_ms > 0
+                     ? "; records are kept until their ids are written, or weir.queue.dedup.ms is 0"
+                     : "");
     }
     band_index_wake_later(x);
 }
@@ -283,15 +291,29 @@ static void save_below(struct band_index *x, int64_t offset)
     }
 }
 
-/* Records are deleted only after their ids are durable. A failing index holds nothing back, because the disk may be full. */
+/* True if waiting would save no id that matters: the next record is unreadable, or all records go and their ids have expired.
+ * So a trim still cures a corrupt log, and a full disk. */
+static bool is_waiting_useless(const struct band_index *x, int64_t wanted)
+{
+    const struct partition *p = x->partition;
+
+    if (x->state == BAND_INDEX_LOADED && x->is_stuck && band_store_saved_end(x) == x->table.end &&
+        (x->scan_err == ERR_CORRUPT || x->scan_err == ERR_IO)) {
+        return true;
+    }
+    return cannot_write(x) && wanted == plog_end(p->log) &&
+           store_now(p->core->store).earliest_ms - plog_stamp_at(p->log, wanted - 1).append_ms >
+               p->settings.queue.dedup_ms;
+}
+
+/* Records are deleted only after their ids are durable. */
 static int64_t deletable_end(struct partition_observer *o, int64_t wanted)
 {
     struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
     const struct partition *p = x->partition;
     const int64_t end = MAX(band_store_saved_end(x), plog_start(p->log));
 
-    if (p->settings.queue.dedup_ms == 0 || wanted <= end || x->has_write_failed ||
-        band_index_has_failed(x)) {
+    if (p->settings.queue.dedup_ms == 0 || wanted <= end || is_waiting_useless(x, wanted)) {
         return wanted;
     }
     if (wanted > x->wanted_end) {
@@ -303,12 +325,15 @@ static int64_t deletable_end(struct partition_observer *o, int64_t wanted)
 
 static void serve_deletions(struct band_index *x)
 {
-    if (x->table.end >= x->wanted_end) {
+    if (x->table.end >= x->wanted_end || x->is_stuck) {
         save_below(x, x->wanted_end);
     }
     if (deletable_end(&x->observer, x->wanted_end) == x->wanted_end) {
         x->wanted_end = 0;
         trims_advance(x->partition, OK);
+    } else if (cannot_write(x)) {
+        x->wanted_end = 0;
+        trims_refuse(x->partition, KAFKA_STORAGE_ERROR);
     }
 }
 
