@@ -677,7 +677,8 @@ enum err storage_read(struct storage_host *h, int log, int64_t offset, size_t by
     return e;
 }
 
-static void check_producers(const struct storage_log *g)
+/* After a failed checkpoint, a log may refuse old timestamps (forgotten.h). `next_ms` is that of each producer's next batch. */
+static void check_producers(const struct storage_log *g, int64_t next_ms)
 {
     const struct model *m = &g->model;
     int kept[STORAGE_PRODUCERS] = {0};
@@ -700,7 +701,8 @@ static void check_producers(const struct storage_log *g)
     }
     for (int p = 0; p < STORAGE_PRODUCERS; p++) {
         struct batch_header h = {.producer_id = 1000 + p,
-                                 .last_offset_delta = 0,
+                                 .base_timestamp = next_ms,
+                                 .max_timestamp = next_ms,
                                  .record_count = 1,
                                  .base_sequence = m->sequence_next[p]};
         struct producer_duplicate d;
@@ -730,7 +732,7 @@ void storage_check_log(struct storage_host *h, int log)
         STORAGE_CHECK(next > at, "%s: nothing at offset %" PRId64, g->topic, at);
         at = next;
     }
-    check_producers(g);
+    check_producers(g, h->logs_may_fail ? env_wall_ms(sim_node_env(h->node)) : 0);
     storage_check_transactions(g->log, buf_view(&g->model.bytes), g->model.acked);
 }
 
