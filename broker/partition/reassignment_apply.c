@@ -418,6 +418,11 @@ static void advance_reassignment(struct partition *p, const struct image_partiti
         (void)change(p, wanted, count);
         return;
     }
+    /* With this node as the successor, an observer can hold back the whole change. */
+    if (!are_members(&p->replica, wanted, count) &&
+        observers_hold_removal(p, p->core->node->broker_id)) {
+        return;
+    }
     if (leadership_away(p, wanted, count, successor) || !change(p, wanted, count)) {
         return;
     }

@@ -5,6 +5,7 @@
 #include "broker/queues/bands/band_copy.h"
 
 #include "base/log.h"
+#include "broker/controller/reassignment.h"
 #include "broker/core/node.h"
 #include "broker/partition/reassignment_apply.h"
 #include "broker/queues/bands/band_peer.h"
@@ -24,6 +25,28 @@ static bool may_ask(const struct partition *p)
 {
     return p->settings.queue.dedup_ms > 0 && p->core->peers != NULL &&
            replica_is_replicated(&p->replica);
+}
+
+/* Returns NULL if the partition was deleted. */
+static const struct image_partition *assignment_of(const struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(p->core->image, p->key.topic_id);
+
+    return topic == NULL || p->key.partition >= topic->partition_count
+               ? NULL
+               : &topic->partitions[p->key.partition];
+}
+
+bool band_copy_is_being_added(const struct partition *p)
+{
+    const struct image_partition *now = assignment_of(p);
+
+    for (int32_t i = 0; now != NULL && i < now->replica_count; i++) {
+        if (now->replicas[i] == p->core->node->broker_id) {
+            return reassignment_adds(now, i);
+        }
+    }
+    return false;
 }
 
 /* The first offset that is neither indexed nor gone from the local log. */
@@ -100,6 +123,19 @@ static bool continues_index(const struct band_index *x, const struct band_reply 
            (s->first <= next_record(x) || MAX(s->after, reply->log_start) <= next_record(x));
 }
 
+static void warn_about_old_node(struct band_index *x)
+{
+    const struct partition *p = x->partition;
+
+    if (x->warned_us == 0 || p->core->now_us - x->warned_us >= PATIENCE_US) {
+        x->warned_us = p->core->now_us;
+        log_warn("a move waits for a node whose version cannot copy de-duplication ids",
+                 "topic=%.*s partition=%d do=\"upgrade the partition's nodes or move it back; or "
+                 "accept repeats, and set weir.queue.dedup.ms=0\"",
+                 BYTES_ARG(p->topic), p->key.partition);
+    }
+}
+
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes response)
 {
     struct band_index *x = CONTAINER_OF(call, struct band_index, copy.call);
@@ -110,8 +146,13 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     ASSERT(c->state == COPY_ASKING && x->state == BAND_INDEX_LOADED);
     core_chore_wake(&x->chore);
     if (e != OK || !band_reply_read(response, &reply)) {
-        c->silent_node = e == ERR_UNSUPPORTED ? c->silent_node : c->asked_node;
-        next_source(c, e != ERR_UNSUPPORTED);
+        const bool waits = e != ERR_UNSUPPORTED || c->is_moved;
+
+        if (e == ERR_UNSUPPORTED && waits && c->has_gap) {
+            warn_about_old_node(x);
+        }
+        c->silent_node = waits ? c->asked_node : c->silent_node;
+        next_source(c, waits);
     } else if (reply.block.len == 0 && reply.end >= next_record(x) && reply.is_settled) {
         finish(x);
     } else if (reply.block.len == 0) {
@@ -163,7 +204,8 @@ static bool leader_waits(struct band_index *x)
         log_error(
             "a queue delivers nothing until a replica sends the de-duplication ids of deleted "
             "records",
-            "topic=%.*s partition=%d node=%d do=\"start that node; or accept repeats, and remove "
+            "topic=%.*s partition=%d node=%d do=\"start or upgrade that node; or accept repeats, "
+            "and remove "
             "its replica or set weir.queue.dedup.ms=0\"",
             BYTES_ARG(p->topic), p->key.partition, x->copy.silent_node);
     }
@@ -259,7 +301,7 @@ void band_copy_work(struct band_index *x)
     }
 }
 
-/* ---- a leader that is being removed ---- */
+/* ---- the leader during a move ---- */
 
 static void successor_timer_fired(struct timer *t)
 {
@@ -293,12 +335,97 @@ void band_copy_forget_successor(struct band_index *x)
     x->copy.successor.is_asked = x->copy.successor.is_ready = false;
 }
 
+static void poll_move(struct band_index *x)
+{
+    if (!timer_pending(&x->copy.successor.timer)) {
+        x->copy.successor.timer.fire = successor_timer_fired;
+        core_timer(x->partition->core, &x->copy.successor.timer, SUCCESSOR_POLL_US);
+    }
+}
+
+static void target_answered(struct core *on, struct peer_call *call, enum err e,
+                            struct bytes response)
+{
+    struct band_index *x = CONTAINER_OF(call, struct band_index, copy.successor.call);
+
+    (void)on, (void)response;
+    x->copy.successor.is_asked = false;
+    x->copy.capable_count += e == OK;
+    if (e == ERR_UNSUPPORTED) {
+        warn_about_old_node(x);
+    }
+    poll_move(x);
+}
+
+/* True if the move removes another replica that has finished its copy, and is alive or may be down for its upgrade. */
+static bool removes_a_source(const struct partition *p, const struct image_partition *now)
+{
+    for (int32_t i = 0; i < now->replica_count; i++) {
+        if (reassignment_removes(now, i) && !now->memberships[i].unfinished &&
+            now->replicas[i] != p->core->node->broker_id &&
+            (p->core->feature_level < FEATURE_LEVEL_6 ||
+             peers_is_alive(p->core, now->replicas[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if a move has added this replica, and the ids may still be only on a node of an older version. */
+static bool may_lack_ids(const struct band_index *x)
+{
+    const struct partition *p = x->partition;
+
+    return x->state == BAND_INDEX_UNLOADED ||
+           (x->copy.is_moved &&
+            (x->copy.state != COPY_IDLE || band_store_saved_end(x) < plog_start(p->log)));
+}
+
+/* A new replica that leads removes nobody before it has the ids. No leader adds a replica that cannot copy them. */
+static bool holds_members(struct band_index *x)
+{
+    const struct partition *p = x->partition;
+    const struct image_partition *now = assignment_of(p);
+    struct band_copy *c = &x->copy;
+
+    if (now == NULL || p->settings.queue.dedup_ms == 0 || p->core->peers == NULL ||
+        plog_start(p->log) == 0) {
+        return false;
+    }
+    if (may_lack_ids(x) && removes_a_source(p, now)) {
+        poll_move(x);
+        return true;
+    }
+    if (c->capable_epoch != now->epoch) {
+        band_copy_forget_successor(x);
+        c->capable_epoch = now->epoch;
+        c->capable_count = 0;
+    }
+    for (; c->capable_count < now->replica_count; c->capable_count++) {
+        const int32_t node = now->replicas[c->capable_count];
+
+        if (!reassignment_adds(now, c->capable_count) || node == p->core->node->broker_id) {
+            continue;
+        }
+        if (!c->successor.is_asked && !timer_pending(&c->successor.timer)) {
+            c->successor.is_asked = true;
+            c->successor.call = (struct peer_call){.done = target_answered};
+            band_peer_ask(p, node, INT64_MAX, &c->successor.call);
+        }
+        return true;
+    }
+    return false;
+}
+
 bool band_copy_awaits_successor(struct band_index *x, int32_t node)
 {
     const struct partition *p = x->partition;
     const uint64_t now_us = p->core->now_us;
     struct band_copy *c = &x->copy;
 
+    if (node == p->core->node->broker_id) {
+        return holds_members(x);
+    }
     if (!may_ask(p) || plog_start(p->log) == 0) {
         return false;
     }

@@ -15,6 +15,7 @@
 #include "broker/queues/bands/band_block.h"
 
 struct band_index;
+struct partition;
 
 struct band_copy {
     enum { COPY_IDLE, COPY_READY, COPY_ASKING, COPY_HOLDING } state;
@@ -26,12 +27,16 @@ struct band_copy {
     int32_t asked_node;
     int32_t silent_node; /* a replica that has not answered in this round, or -1 */
     bool has_gap;
+    bool is_moved; /* a move has added this replica, so it waits for sources of an older version */
     bool should_retry; /* a replica of this round may know more later */
     uint64_t progress_us;
     struct peer_call call;
     struct band_block block; /* while HOLDING */
 
-    /* For a leader that is being removed. */
+    /* For a leader during a move: how many replicas, at this partition epoch, are not new or can copy ids. */
+    int32_t capable_count, capable_epoch;
+
+    /* For a leader that is being removed. The check of the new replicas uses the call and the timer first. */
     struct {
         int32_t node;
         bool is_asked, is_ready;
@@ -41,6 +46,8 @@ struct band_copy {
     } successor;
 };
 
+/* True while a move is adding this replica. */
+bool band_copy_is_being_added(const struct partition *p);
 /* Starts a copy unless one is running. The log has no records from the end of the index up to `empty_end`. */
 void band_copy_start(struct band_index *x, int64_t empty_end);
 /* Call when the log has no records up to this offset. Returns true if that has started a copy, because they may have been erased. */
@@ -49,7 +56,7 @@ bool band_copy_start_at_hole(struct band_index *x, int64_t empty_end);
 void band_copy_work(struct band_index *x);
 void band_copy_cancel(struct band_index *x);
 
-/* Implements partition_hooks.holds_removal: waits until the successor has the ids. */
+/* Implements partition_hooks.holds_removal: waits until the successor has the ids. If `node` is this node, waits until the members may change. */
 bool band_copy_awaits_successor(struct band_index *x, int32_t node);
 /* Call before the index is freed. */
 void band_copy_forget_successor(struct band_index *x);

@@ -10,6 +10,8 @@
 #include "broker/core/core.h"
 #include "storage/plog_task.h"
 
+#include <stdio.h>
+
 enum { BLOCKS_BYTES_MAX = 1 << 30, FILE_BYTES = 1 << 20, IDLE_US = 10 * US_PER_S };
 
 enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ, TASK_LOOK_UP };
@@ -23,6 +25,7 @@ struct band_task {
     struct band_lookup lookup;
     struct band_place place;
     bool syncs;
+    bool is_moved; /* for LOAD; see mark_moved() */
     int64_t
         offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
     struct buf bytes; /* the encoded block of a WRITE task */
@@ -108,12 +111,32 @@ static void cache_touch(struct band_index *x, int64_t first)
 
 /* ---- tasks ---- */
 
+/* An empty file keeps band_copy.is_moved across restarts. Creates it if *is_moved is set, and otherwise looks for it. */
+static enum err mark_moved(struct env *env, const char *dir, bool *is_moved)
+{
+    const bool creates = *is_moved;
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    (void)snprintf(path, sizeof(path), "%.900s/moved", dir);
+    const enum err e =
+        env_open(env, path, creates ? ENV_OPEN_WRITE | ENV_OPEN_CREATE : ENV_OPEN_READ, &file);
+
+    if (e != OK) {
+        return e == ERR_NOT_FOUND && !creates ? OK : e;
+    }
+    (void)env_close(env, file);
+    *is_moved = true;
+    return creates ? env_sync_dir(env, dir) : OK;
+}
+
 static enum err task_work(struct plog_task *pt, struct env *env, const char *dir)
 {
     struct band_task *t = CONTAINER_OF(pt, struct band_task, task);
 
     switch (t->kind) {
     case TASK_LOAD:
+        TRY(t->files.rules.window_ms > 0 ? mark_moved(env, dir, &t->is_moved) : OK);
         return band_files_load(env, dir, &t->files);
     case TASK_WRITE:
         return band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs);
@@ -148,6 +171,7 @@ static void loaded(struct band_index *x, struct band_task *t)
     x->saved = band_table_count(&x->table);
     x->next = (struct band_place){0};
     x->removed_below = 0;
+    x->copy.is_moved = t->is_moved;
     x->last_file = x->saved == 0 ? 0 : band_table_at(&x->table, x->saved - 1)->place.file;
     if (t->files.rules.window_ms > 0 && t->files.log_start > 0) {
         band_copy_start(x, 0);
@@ -281,8 +305,9 @@ static struct band_task *task_start(struct band_index *x, struct band_task like)
         t->task = (struct plog_task){task_work, task_done};
         t->index = x;
     }
-    if (t == NULL || (like.kind == TASK_WRITE ? plog_task_start_writing : plog_task_start)(
-                         x->partition->log, &t->task) != OK) {
+    if (t == NULL || (like.kind == TASK_WRITE || like.is_moved
+                          ? plog_task_start_writing
+                          : plog_task_start)(x->partition->log, &t->task) != OK) {
         band_lookup_deinit(&like.lookup);
         buf_deinit(&like.bytes);
         mem_free(t);
@@ -300,6 +325,9 @@ static void load(struct band_index *x)
                                     .log_end = plog_durable_end(log),
                                     .rules = band_index_id_rules(x->partition)}};
 
+    t.is_moved = t.files.rules.window_ms > 0 &&
+                 x->partition->core->feature_level < FEATURE_LEVEL_6 &&
+                 band_copy_is_being_added(x->partition);
     buf_init(&t.files.blocks, BLOCKS_BYTES_MAX);
     memory_account_open(&t.files.account, x->partition->core->memory[MEMORY_DEDUPLICATION].budget,
                         MEMORY_DEDUPLICATION);
