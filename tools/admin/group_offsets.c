@@ -221,9 +221,14 @@ static enum err ask_share_offsets(struct cli *c, const struct group_batch *b)
     return OK;
 }
 
+enum err group_view_commits(struct cli *c, struct group_view *v)
+{
+    return group_batches(c, v, has_commits, ask_commits, 0);
+}
+
 enum err group_view_offsets(struct cli *c, struct group_view *v)
 {
-    TRY(group_batches(c, v, has_commits, ask_commits, 0));
+    TRY(group_view_commits(c, v));
     enum err e = group_batches(c, v, is_share, ask_share_offsets, 0);
     return e == ERR_UNSUPPORTED ? OK : e;
 }

@@ -25,7 +25,7 @@ static const struct rewind_point *point_of(const struct group_rewind *r, struct 
 /* Loads only the committed offsets. Log end offsets are unavailable, because the partitions have no leader. */
 static enum err load_offsets(struct group_view *v, void *cli)
 {
-    return group_view_offsets(cli, v);
+    return group_view_commits(cli, v);
 }
 
 static int report_failure(struct cli *c, struct bytes group, enum kafka_error error)

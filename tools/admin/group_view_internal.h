@@ -45,6 +45,8 @@ static inline struct group_offset group_offset_of(struct bytes topic, int32_t pa
 
 enum err group_view_members(struct cli *c, struct group_view *v, uint32_t parts);
 enum err group_view_offsets(struct cli *c, struct group_view *v);
+/* Like group_view_offsets(), but leaves out share groups, whose offsets only the partitions' leaders know. */
+enum err group_view_commits(struct cli *c, struct group_view *v);
 enum group_ends {
     GROUP_ENDS_OWN, /* of the partitions that a group has committed or is assigned */
     /* Also adds the other partitions of their topics. Until group_view_times() has run, each lag is an upper bound. */
