@@ -11,7 +11,14 @@ import time
 from ask import TOPIC, Client, accept
 from batch import batch, record
 from cluster import Cluster, on_leader
-from id_floods import PARTITIONS, aborted_transactions, deduplication_ids, share_groups, short_lived_producers, trimmed_producers
+from id_floods import (
+    PARTITIONS,
+    aborted_transactions,
+    deduplication_ids,
+    share_groups,
+    short_lived_producers,
+    trimmed_producers,
+)
 from memory_flood import MIB, flood_tests
 from metrics import numbers
 from node import RELEASE, Node, Tests, free_port, until
