@@ -144,11 +144,13 @@ static size_t with_margin(const struct fetch_memory *f, size_t limit_bytes)
     return limit_bytes + MAX(limit_bytes / 2, MARGIN_BYTES_MIN - f->margin_cut_bytes);
 }
 
-static void check_core(const struct fetch_memory *f, size_t highest_limit, int broker)
+static void check_core(const struct fetch_memory *f, size_t highest_limit, int cores, int broker)
 {
+    /* On a larger node, a core may borrow up to half of all cores' limits. */
+    const size_t most = cores > 2 ? highest_limit * (size_t)cores / 2 : highest_limit;
+
     /* The last fetch that starts below the margin may still read 1 MiB, and its first batch may exceed its share of that. */
-    SCENARIO_CHECK(f->lent_bytes <= highest_limit +
-                                        MAX(highest_limit / 2, (size_t)MARGIN_BYTES_MIN) + MIB +
+    SCENARIO_CHECK(f->lent_bytes <= most + MAX(highest_limit / 2, (size_t)MARGIN_BYTES_MIN) + MIB +
                                         LARGE_VALUE_BYTES,
                    "a core of broker %d lends %zu bytes with a budget of %zu", broker,
                    f->lent_bytes, highest_limit);
@@ -187,7 +189,7 @@ static void watch(struct world *w, void *state)
             const struct fetch_memory *f = &node_core(n, i)->fetch_memory;
 
             m->highest_limits[b] = MAX(m->highest_limits[b], f->limit_bytes);
-            check_core(f, m->highest_limits[b], b);
+            check_core(f, m->highest_limits[b], node_core_count(n), b);
             SCENARIO_CHECK(!tail_watches_miss_change(node_core(n, i), is_waiting),
                            "a waiting fetch on broker %d was not woken", b);
         }
