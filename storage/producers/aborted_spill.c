@@ -136,7 +136,9 @@ enum err aborted_files_read(struct env *env, const char *dir, const struct spill
 
         TRY(aborted_file_overlaps(f, from, end) ? spill_file_read(env, dir, f, &r.reader) : OK);
         if (r.reader.lost_count > 0) {
+            /* Startup rebuilds only a missing file, so the removal must survive a power cut. */
             spill_file_remove(env, dir, f->number);
+            (void)env_sync_dir(env, dir);
             return fail(ERR_CORRUPT,
                         "a file of aborted transactions is corrupt or missing; restart the broker "
                         "to rebuild it");
