@@ -5,7 +5,7 @@
     tools/run_tests.py --targets BUILD [FILTER]   print the build targets that they need
     tools/run_tests.py --unit-files BUILD FILTER  print the unit test files that they need, separated by |
 
-WEIR_DEPTH=ci adds the simulator runs that draw every part or find the planted bugs, and WEIR_DEPTH=thorough also triples the seeds.
+WEIR_DEPTH=ci adds the simulator runs that find the planted bugs, and WEIR_DEPTH=thorough also triples the seeds.
 
 There are two kinds of step. A foreground step (scripts that drive real brokers, unit tests) has timeouts and suffers when it gets
 no CPU; another one starts whenever the running ones leave enough CPU unused. A background step (simulators, fuzz inputs) runs at
@@ -96,10 +96,10 @@ def background_steps(build: Path, text: str, depth: str) -> list[Step]:
              program("sim-sanitized", "weir_sim", "--seeds", 1, sanitized_seeds, "--events", events),
              program("sim", "weir_sim", "--seeds", 1 + sanitized_seeds, seeds, "--events", events,
                      "--except", "" if depth == "usual" else scenarios_of_planted_bugs(), kind="fast"),
+             chosen_runs("parts", "weir_sim"),
              program("raft-scenarios", "weir_raft_scenarios", *sorted(Path("tests/raft/scenarios").glob("*.txt"))),
              program("vectors", "weir_vectors")]
     if depth != "usual":
-        steps.append(chosen_runs("parts", "weir_sim"))
         steps.append(chosen_runs("planted", "weir_sim", "weir_raft_sim"))
     for source in sorted(Path("tests/fuzz").glob("*_fuzz.c")):
         name = source.name.removesuffix("_fuzz.c")
