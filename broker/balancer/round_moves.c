@@ -239,7 +239,7 @@ static bool is_still_right(const struct round *r, const struct waiting_move *w,
     return p->leader != PLANNER_NO_NODE && (is_repair || !p->pinned) && !keeps_lagging(w, p);
 }
 
-/* Returns true if the move goes on waiting. Otherwise it has started, or is out of date. */
+/* Returns true if the move is still waiting. Otherwise it has started, or is out of date. */
 static bool review_waiting(struct round *r, const struct waiting_move *w)
 {
     struct snapshot *s = r->snapshot;

@@ -35,7 +35,7 @@ enum { MAILBOX_SLOT_COUNT = 1024 };
 /* Runs m->run on core `to`, later; also when `to` is the sender itself. */
 void mailbox_send(struct core *from, int to, struct message *m);
 
-/* The same for a message that nobody waits for, such as memory that is returned. It wakes a sleeping core only if the core has not
+/* The same for a message that is not urgent, such as memory that is returned. It wakes a sleeping core only if the core has not
  * run it within MAILBOX_LAZY_US. */
 enum { MAILBOX_LAZY_US = 100 * 1000 };
 void mailbox_send_lazily(struct core *from, int to, struct message *m);

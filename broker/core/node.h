@@ -123,7 +123,7 @@ struct node {
     struct clock_file clock;
     struct core_broadcast retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
-    bool repairs; /* it has started only to mend its metadata: broker/node_life.h */
+    bool repairs; /* it has started only to repair its metadata: broker/node_life.h */
     _Atomic int remote_cache_users; /* cores whose remote cache is not empty */
     _Atomic bool rejoins; /* it stops by itself, to be started again: broker/cluster/rejoin.h */
     bool closing; /* no core runs any more, one thread takes all apart: nobody reads messages */

@@ -4,7 +4,7 @@
  *          lets all through, a word that means nothing lets none.
  * MEMORY   A node that is full of groups must still list them. So a listing of all states first counts them, and allocates once.
  * FAILURE  While a coordinator loads its log, its groups are not known: COORDINATOR_LOAD_IN_PROGRESS and no group at
- *          all, so that nobody takes a part for the whole. If coordinators only wait for memory, the error comes with the groups of
+ *          all, so that no client takes a part for the whole. If coordinators only wait for memory, the error comes with the groups of
  *          the others, because deleting some of those is the remedy.
  */
 #include "schema/list_groups.h"

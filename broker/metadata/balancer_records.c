@@ -80,7 +80,7 @@ void balancer_topic_removal_apply(struct image_edit *edit, struct uuid topic_id)
     }
 }
 
-/* A drain goes on, because an unregistered node may still have replicas. */
+/* A drain continues, because an unregistered node may still have replicas. */
 void balancer_node_removal_apply(struct image_edit *edit, int32_t node)
 {
     drop(edit, RECORDS_INTENT,

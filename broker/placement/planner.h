@@ -158,7 +158,7 @@ size_t planner_bytes_max(int64_t topic_count, int64_t partition_count);
 /* The plan lives in `arena`. Returns false if the arena is exhausted. Equal inputs give equal plans. */
 bool planner_plan(const struct planner_input *in, struct arena *arena, struct planner_plan *out);
 
-/* True if a node with this disk pauses the copies that it receives, whoever started them. It does so above PLANNER_PAUSE_PERCENT, or
+/* True if a node with this disk pauses the copies that it receives, manual ones too. It does so above PLANNER_PAUSE_PERCENT, or
  * halfway between the disk limit and a full disk if that is higher. */
 bool planner_pauses_copies(int64_t capacity, int64_t free_bytes, int32_t disk_limit_percent);
 

@@ -1,6 +1,6 @@
 /* storage/journal/gather.h: decides how long a journal's next group waits for the parts of other cores. No I/O and no clock.
  *
- * Sets of members are bit masks. A zeroed struct waits for nobody.
+ * Sets of members are bit masks. A zeroed struct waits for no member.
  */
 #pragma once
 

@@ -56,7 +56,7 @@ TEST(announced_appends_on_many_cores_take_one_sync)
     storage_settle(h);
     CHECK_EQ(journal_of(h)->files.sequence_durable, 1);
     CHECK_EQ(journal_of(h)->files.write.len, JOURNAL_BLOCK_BYTES);
-    for (int i = 0; i < STORAGE_LOGS; i++) { /* single appends wait for nobody */
+    for (int i = 0; i < STORAGE_LOGS; i++) { /* single appends do not wait */
         CHECK_EQ(h->logs[i].model.acked, 1);
         CHECK_OK(append(h, i));
         (void)storage_turn(h);

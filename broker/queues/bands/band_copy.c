@@ -381,7 +381,7 @@ static bool may_lack_ids(const struct band_index *x)
             (x->copy.state != COPY_IDLE || band_store_saved_end(x) < plog_start(p->log)));
 }
 
-/* A new replica that leads removes nobody before it has the ids. No leader adds a replica that cannot copy them. */
+/* A new replica that leads removes no member before it has the ids. No leader adds a replica that cannot copy them. */
 static bool holds_members(struct band_index *x)
 {
     const struct partition *p = x->partition;
