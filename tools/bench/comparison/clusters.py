@@ -223,6 +223,7 @@ class Cluster(abc.ABC):
         name = f"bench-{time.monotonic_ns()}"
         self.topics.append(name)
         self.must("topic", "create", name, "--if-not-exists", "-p", str(partitions), "-r", str(self.nodes), *options)
+        self.must("topic", "describe", name)  # a Kafka broker learns of the topic after its controller has responded
         return name
 
     def cpu_s(self) -> float:
