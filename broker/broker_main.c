@@ -9,6 +9,7 @@
 
 #include "base/env_linux.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "broker/cluster/bootstrap_config.h"
 #include "broker/cluster/seeds.h"
 #include "broker/config/config.h"
@@ -154,6 +155,7 @@ static enum err start(const struct node_options *options, struct node **n)
         }
         node_free(*n);
         *n = NULL;
+        mem_trim(); /* the new node's threads may not reuse what the old ones have freed */
         TRY(node_new(options, n));
     }
     return fail(ERR_CORRUPT, "the metadata is still corrupt after %d repairs: replace the disk",
@@ -173,6 +175,7 @@ static enum err serve(const struct node_options *options, struct node **n)
         TRY(node_stop(*n));
         node_free(*n);
         *n = NULL;
+        mem_trim(); /* the new node's threads may not reuse what the old ones have freed */
         TRY(node_new(options, n));
         TRY(start(options, n));
     }

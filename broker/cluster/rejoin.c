@@ -32,6 +32,7 @@ struct rejoin {
     struct timer timer;
     struct peer_call call;
     bool probing;
+    bool has_stopped_node; /* a large metadata snapshot also restarts the node */
 };
 
 static struct rejoin *rejoin_of(struct core *c)
@@ -45,7 +46,7 @@ static struct rejoin *rejoin_of(struct core *c)
 
 static void restart(struct core *c)
 {
-    c->node->rejoins = true;
+    c->node->rejoins = c->cluster.rejoin->has_stopped_node = true;
     mailbox_signal(c);
     if (c->node->options.owner != NULL) {
         env_wake(c->env, c->node->options.owner);
@@ -177,7 +178,7 @@ enum err rejoin_save(const struct node *n)
     const struct rejoin *r = n->cores[0]->cluster.rejoin;
     struct identity id;
 
-    if (!n->rejoins || r->gave_up != NULL) {
+    if (r == NULL || !r->has_stopped_node || r->gave_up != NULL) {
         return OK;
     }
     TRY(identity_read(n->env, n->data_dir, &id));

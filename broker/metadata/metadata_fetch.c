@@ -5,7 +5,8 @@
  * FLOW     metadata_may_begin() -> request -> response -> a helper thread writes the chunk -> next request ... -> the helper
  *          verifies the file, renames it and replays it -> core 0 adopts the image.
  * MEMORY   The old image stays in use while the new one is built. The new one is charged from the first chunk on, so that the cores
- *          make room during the transfer.
+ *          make room during the transfer. If both images do not fit, the file is only verified and renamed. The node then restarts
+ *          within its process, which frees the old image before it loads the new one.
  * FAILURE  Any error aborts the transfer. The leader later offers its log again, which starts a new transfer.
  */
 #include "broker/metadata/metadata_fetch.h"
@@ -22,6 +23,8 @@ enum {
     CHUNK_READS_MAX = 8,
     CHUNK_TIMEOUT_US = 10 * 1000 * 1000,
     IMAGE_BYTES_PER_FILE_BYTE_MAX = 4,
+    SMALL_IMAGE_DIVISOR =
+        8, /* a restart does not help if it frees less of the memory than this part */
 };
 
 /* ---- fetching ---- */
@@ -39,6 +42,7 @@ struct metadata_fetch {
     struct metadata_writer writer;
     struct memory_account memory; /* for the image in `writer` */
     bool ready;                   /* the whole snapshot has been replayed into `writer` */
+    bool needs_restart;           /* there is no memory for a second image */
     enum err err;
 };
 
@@ -72,7 +76,9 @@ static struct metadata_fetch *fetch_of(struct env_job *job)
 
 static enum err replay(void *context, struct bytes batch)
 {
-    return metadata_writer_replay(context, batch);
+    struct metadata_fetch *f = context;
+
+    return f->needs_restart ? OK : metadata_writer_replay(&f->writer, batch);
 }
 
 /* Runs on the helper thread: verifies, replays and installs the received file. */
@@ -83,7 +89,20 @@ static void install_snapshot(struct env_job *job)
 
     f->err = metadata_writer_begin(&f->writer, c->config, NULL);
     if (f->err == OK) {
-        f->err = metadata_snapshot_install(c->env, c->node->data_dir, f->id, replay, &f->writer);
+        f->err = metadata_snapshot_install(c->env, c->node->data_dir, f->id, replay, f);
+    }
+}
+
+/* The transfer stays busy, so that neither the log nor the snapshots are replaced before the node has stopped. */
+static void restart_node(struct core *c)
+{
+    log_warn(
+        "restarting to load a metadata snapshot, because the metadata does not fit in memory twice",
+        "advice=\"%s\"", "raise the memory limit, or delete unused settings, ACLs and schemas");
+    c->node->rejoins = true;
+    mailbox_signal(c);
+    if (c->node->options.owner != NULL) {
+        env_wake(c->env, c->node->options.owner);
     }
 }
 
@@ -91,12 +110,16 @@ static void snapshot_installed(struct core *c, struct core_job *job)
 {
     struct metadata_fetch *f = CONTAINER_OF(job, struct metadata_fetch, job);
 
-    (void)c;
     if (f->err != OK) {
         give_up(f, f->err, "the fetched snapshot is incomplete or corrupt");
         return;
     }
-    f->ready = f->metadata->repair.has_fetched = true;
+    if (f->needs_restart && !c->node->repairs) { /* a repair ends with a restart anyway */
+        restart_node(c);
+        return;
+    }
+    f->ready = !f->needs_restart;
+    f->metadata->repair.has_fetched = true;
     metadata_snapshots_fetched(f->metadata->snapshots, f->id, f->size);
     metadata_follow(f->metadata);
 }
@@ -133,16 +156,23 @@ static bool is_newer(const struct metadata *m, struct metadata_snapshot_id id)
                                           id.end_offset >= plog_start(m->replica.log);
 }
 
-/* An image is larger than its file, and is usually about as large as the image that it replaces. */
+/* An image is larger than its file, and is about as large as the image that it replaces, plus what the file has gained. */
 static void charge_new_image(struct metadata_fetch *f)
 {
     struct memory_budget *b = &f->metadata->core->node->memory;
     const size_t file = (size_t)MIN(f->size, (uint64_t)b->total_bytes);
     const size_t old =
         memory_budget_used(b, MEMORY_METADATA) + memory_budget_used(b, MEMORY_SCHEMAS);
+    const size_t gained =
+        file - (size_t)MIN((uint64_t)file, metadata_snapshots_stored_bytes(f->metadata->snapshots));
+    const size_t bytes_max = MAX(file, old + gained * IMAGE_BYTES_PER_FILE_BYTE_MAX);
 
+    f->needs_restart = old > b->total_bytes / SMALL_IMAGE_DIVISOR &&
+                       memory_budget_state_counted(b) + bytes_max > b->total_bytes;
     memory_account_open(&f->memory, b, MEMORY_METADATA);
-    memory_charge(&f->memory, MAX(file, MIN(old, file * IMAGE_BYTES_PER_FILE_BYTE_MAX)));
+    if (!f->needs_restart) {
+        memory_charge(&f->memory, MAX(file, MIN(old, file * IMAGE_BYTES_PER_FILE_BYTE_MAX)));
+    }
 }
 
 static void chunk_received(struct core *on, struct peer_call *call, enum err e,

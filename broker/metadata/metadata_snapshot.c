@@ -117,6 +117,11 @@ int64_t metadata_snapshots_last(const struct metadata_snapshots *s)
     return s->last;
 }
 
+uint64_t metadata_snapshots_stored_bytes(const struct metadata_snapshots *s)
+{
+    return s->last_bytes + s->grown_bytes;
+}
+
 bool metadata_snapshots_hold(struct metadata_snapshots *s, bool on)
 {
     if (on && s->now.image != NULL) {

@@ -33,6 +33,8 @@ bool metadata_snapshots_need_repair(const struct metadata_snapshots *s);
 
 /* Returns the end offset of the newest snapshot, or 0 if there is none. */
 int64_t metadata_snapshots_last(const struct metadata_snapshots *s);
+/* Returns the size of the newest snapshot and of the log after it. */
+uint64_t metadata_snapshots_stored_bytes(const struct metadata_snapshots *s);
 /* Suspends or resumes local snapshots around a fetch from another node. Returns false if a local one is being written. */
 bool metadata_snapshots_hold(struct metadata_snapshots *s, bool on);
 /* Records a fetched snapshot as this node's newest. */

@@ -159,16 +159,22 @@ def survives(_name, flood, mib, cores, settings):
             raise
 
 
+def has_cgroups(tests, name):
+    """Counts the test as skipped if there are none."""
+    try:
+        with memory_cgroup(MIB):
+            return True
+    except OSError as error:
+        tests.skip(name, f"cannot create a memory cgroup: {error}")
+        return False
+
+
 def flood_tests(tests, flood, *settings, is_slow=False):
     wants_slow = os.environ.get("WEIR_DEPTH") == "thorough" or "WEIR_FLOOD" in os.environ
     if flood.__name__ not in sys.argv[1:] and (sys.argv[1:] or (is_slow and not wants_slow)):
         return
     name = flood.__name__.replace("_", " ")
-    try:
-        with memory_cgroup(MIB):
-            pass
-    except OSError as error:
-        tests.skip(name, f"cannot create a memory cgroup: {error}")
+    if not has_cgroups(tests, name):
         return
     for mib, cores in SIZES:
         tests.test(survives, name, flood, mib, cores, settings)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Floods of settings, ACLs, users, quotas and schemas in a cgroup (memory_flood.py): each is refused, reported and survived."""
+import contextlib
 import itertools
 import os
 import signal
@@ -8,7 +9,7 @@ import sys
 from ask import Client
 from cluster import Cluster
 from health import finding, is_healthy
-from memory_flood import FLOOD, MIB, TIMES, flood_tests, peak_bytes
+from memory_flood import FLOOD, MIB, TIMES, flood_tests, has_cgroups, memory_cgroup, peak_bytes
 from node import RELEASE, Tests, free_port, until
 from registry import Registry
 from tls_node import AUTHORIZER
@@ -91,28 +92,57 @@ def schemas(node):
     return lambda: finding(node.at, "memory", "for schemas ")
 
 
+def set_groups(client, first, value):
+    names = [str(first + i).ljust(30000, "x") for i in range(20)]
+    return alter(client, GROUP, names, "consumer.session.timeout.ms", value)[0]["error_code"]
+
+
 def a_full_follower_installs_a_snapshot():
     """It holds the old and the new image at the same time."""
-    def set_groups(first, value):
-        names = [str(first + i).ljust(30000, "x") for i in range(20)]
-        return alter(client, GROUP, names, "consumer.session.timeout.ms", value)[0]["error_code"]
-
     with Cluster(RELEASE).set(f"weir.memory.limit.bytes={128 * MIB}", f"metadata.log.max.record.bytes.between.snapshots={8 * MIB}") as cluster:
         until(lambda: is_healthy(cluster.at))
         other, _, follower = cluster.members
         with Client(other.at) as client:
-            assert any(set_groups(first, "50000") == "POLICY_VIOLATION" for first in range(0, 3000, 20))
+            assert any(set_groups(client, first, "50000") == "POLICY_VIOLATION" for first in range(0, 3000, 20))
             follower.stop(signal.SIGKILL)
             for change in range(200):
-                set_groups(0, str(50001 + change))
+                set_groups(client, 0, str(50001 + change))
         follower.start()
         until(lambda: "loaded the metadata from a snapshot" in follower.log_while_running(), "the snapshot is installed")
         assert peak_bytes(follower) < 90 * MIB, f"{peak_bytes(follower) // MIB} MiB leave no room for traffic"
 
 
+def a_follower_installs_a_snapshot_that_does_not_fit_twice(percent):
+    """It has less memory than the controller that admitted the metadata."""
+    limit_bytes = 128 * MIB
+    settings = f"metadata.log.max.record.bytes.between.snapshots={20 * MIB}", "weir.cores=2"
+    with memory_cgroup(limit_bytes) as group, Cluster(RELEASE).set(*settings) as cluster:
+        until(lambda: is_healthy(cluster.at))
+        other, _, follower = cluster.members
+        with Client(other.at) as client:
+            for first in range(0, limit_bytes * percent // 100 // 30000, 20):
+                until(lambda f=first: set_groups(client, f, "50000") == "NONE")
+            follower.stop()
+            for change in range(150):
+                set_groups(client, 0, str(50001 + change))
+            client.create("later", 1)
+        follower.before = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
+        follower.start()
+
+        def has_caught_up():
+            with contextlib.suppress(OSError, EOFError), Client(follower.at) as client:
+                return "later" in client.topics()
+            return False
+
+        until(lambda: "restarting to load" in follower.log_while_running() and has_caught_up(), "the snapshot is installed")
+        assert peak_bytes(follower) < limit_bytes * (percent + 25) // 100, f"the peak is {peak_bytes(follower) // MIB} MiB"
+
+
 tests = Tests()
 if "snapshot" in sys.argv[1:] or (not sys.argv[1:] and os.environ.get("WEIR_DEPTH") == "thorough"):
     tests.test(a_full_follower_installs_a_snapshot)
+    for share in (45, 70) if has_cgroups(tests, "a snapshot that does not fit twice") else ():
+        tests.test(a_follower_installs_a_snapshot_that_does_not_fit_twice, share)
 flood_tests(tests, group_settings)
 flood_tests(tests, acls, f"authorizer.class.name={AUTHORIZER}", "super.users=User:ANONYMOUS", is_slow=True)
 flood_tests(tests, users, is_slow=True)
