@@ -238,10 +238,7 @@ static bool may_acquire(const struct share_call *call)
 
 static void publish(struct share_part *part)
 {
-    bool is_unconfirmed = !part->attempt.stores_locks && part->on_partition.ack_proves_leadership &&
-                          part->result.ack_error != KAFKA_NONE;
-
-    if (part->attempt.record_count > 0 && !is_unconfirmed) {
+    if (part->attempt.record_count > 0) {
         part->result.records = buf_view(&part->attempt.record_bytes);
         part->result.acquired =
             (const struct share_acquired *)(const void *)part->attempt.acquired_ranges.at;

@@ -94,7 +94,7 @@ struct share_part_attempt {
 struct share_part_on_partition {
     struct share_waiter ack_waiter, acquire_waiter;
     struct replica_confirmation confirmation;
-    bool ack_proves_leadership; /* read by the calling core after the last operation */
+    int waits; /* the commit and the confirmation that acquired records still wait for */
     struct message wake;
     struct list_link parked;
     struct list *parked_in;

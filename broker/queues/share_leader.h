@@ -35,8 +35,7 @@ struct share_leader {
     struct list unsaved, saving; /* lists of struct share_partition */
     struct list await_load, await_save, await_commit; /* lists of struct share_waiter */
     bool is_saving, has_dropped;
-    uint64_t mark;         /* the durable map's mark for the save in flight */
-    uint64_t confirmed_us; /* when a majority last confirmed the leadership for a fetch */
+    uint64_t mark; /* the durable map's mark for the save in flight */
     /* The time of the last commit, and the number of waiters at that moment. */
     uint64_t committed_us;
     size_t expected_waiters;

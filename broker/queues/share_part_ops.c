@@ -1,9 +1,8 @@
 /* broker/queues/share_part_ops.c: acknowledgements and fetches on the partition's core.
  *
  * A leader may have been deposed without knowing it. It must not deliver a record that a consumer has already accepted at the new
- * leader. So records are sent only after a majority has confirmed the leadership. If the same call also acknowledges records, the
- * commit of those acknowledgements is proof enough, because a new leader fences the stored state before it accepts anything. For
- * the same reason, stored locks need no confirmation, and the use of a receipt is committed even if it changes nothing.
+ * leader. So records are sent only after a majority has confirmed the leadership. A commit of the group's state is no such proof: it
+ * shows only that no successor has loaded that state yet. That is enough for a receipt, whose use is committed even if it changes nothing.
  */
 #include "broker/queues/share_part_ops.h"
 
@@ -13,9 +12,6 @@
 #include "broker/queues/share_hidden.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_start.h"
-
-/* A commit proves only that no successor has loaded the state yet. So it replaces a majority's confirmation only this soon after one. */
-enum { CONFIRMED_US = 10 * US_PER_MS };
 
 /* Like share_leader_get(), but also checks the feature level if the call uses receipts. */
 static enum kafka_error leader_for(struct partition *p, bool uses_receipts,
@@ -169,9 +165,6 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
         partition_op_finish(op);
         return;
     }
-    part->on_partition.ack_proves_leadership =
-        sp->state.wants_save && p->core->now_us - l->confirmed_us < CONFIRMED_US &&
-        part->result.ack_error == KAFKA_NONE && replica_is_replicated(&p->replica);
     part->on_partition.ack_waiter.done = acknowledged;
     share_leader_await(l, &part->on_partition.ack_waiter);
 }
@@ -285,19 +278,22 @@ static size_t ready_bytes(struct share_partition *sp, size_t enough)
 
 /* ---- acquiring ---- */
 
-static void confirmed(struct replica_confirmation *c, bool leads)
+/* Ends one of the waits of an acquisition. Its records are sent only if all of them succeed. */
+static void end_wait(struct share_part *part, enum kafka_error error)
 {
-    struct share_part *part = CONTAINER_OF(c, struct share_part, on_partition.confirmation);
-    struct share_leader *l = leads ? share_leader_active(part->acquire_op.at) : NULL;
-
-    if (l != NULL) {
-        l->confirmed_us = l->partition->core->now_us;
-    }
-    if (!leads) {
-        part->result.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (error != KAFKA_NONE) {
+        part->result.error = error;
         part->attempt.record_count = 0;
     }
-    partition_op_finish(&part->acquire_op);
+    if (--part->on_partition.waits == 0) {
+        partition_op_finish(&part->acquire_op);
+    }
+}
+
+static void confirmed(struct replica_confirmation *c, bool leads)
+{
+    end_wait(CONTAINER_OF(c, struct share_part, on_partition.confirmation),
+             leads ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
 /* Makes the records of a reply that will not be sent available again, unless a receive may have been repeated since. */
@@ -330,11 +326,7 @@ static void locks_stored(struct share_waiter *w, enum kafka_error error)
     if (sp != NULL && sp->state_epoch == part->result.state_epoch) {
         undo_stored(sp, part);
     }
-    if (error != KAFKA_NONE) {
-        part->result.error = error;
-        part->attempt.record_count = 0;
-    }
-    partition_op_finish(&part->acquire_op);
+    end_wait(part, error);
 }
 
 static void receive(struct share_partition *sp, struct share_part *part)
@@ -429,18 +421,18 @@ void share_part_acquire(struct partition_op *op, struct partition *p)
         part->attempt.is_busy = true;
         share_part_park(&l->parked, part);
     }
+    part->on_partition.waits = 1;
     if (part->attempt.record_count > 0 && part->attempt.stores_locks) {
+        part->on_partition.waits++;
         part->on_partition.acquire_waiter.done = locks_stored;
         share_leader_await(l, &part->on_partition.acquire_waiter);
-        return;
     }
-    if (part->attempt.record_count > 0 && replica_is_replicated(&p->replica) &&
-        !part->on_partition.ack_proves_leadership) {
+    if (part->attempt.record_count > 0 && replica_is_replicated(&p->replica)) {
+        part->on_partition.waits++;
         part->on_partition.confirmation.done = confirmed;
         replica_confirm(&p->replica, &part->on_partition.confirmation);
-        return;
     }
-    partition_op_finish(op);
+    end_wait(part, KAFKA_NONE);
 }
 
 void share_part_recall(struct partition_op *op, struct partition *p)
