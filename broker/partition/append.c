@@ -29,6 +29,7 @@
 #include "base/mem.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/mirror_access.h"
+#include "broker/partition/new_producer_id.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
 #include "protocol/batch_copy_range.h"
@@ -211,6 +212,9 @@ static bool admit(struct append *a, struct partition *p)
     const char *message = "";
     enum kafka_error error = p->observers == NULL ? KAFKA_NONE : observers_admit(p, &message);
 
+    if (error == KAFKA_NONE && a->copy.source != 0) {
+        error = copy_guard_check(p, a->copy);
+    }
     if (error == KAFKA_NONE) {
         return true;
     }
@@ -236,12 +240,13 @@ static bool is_next_in_sequence(struct append *a, struct partition *p)
         refuse(a, p, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
         return false;
     case PRODUCER_FORGOTTEN: /* retriable, because another leader may know, and the batch may be stored */
-        finish_with_message(
-            a, KAFKA_NOT_ENOUGH_REPLICAS,
-            "The partition has lost the state of this producer, and cannot tell "
-            "whether it already has this batch. "
-            "Send it with a current timestamp, or lower producer.id.expiration.ms to 600000; "
-            "either may store it twice.");
+        new_producer_id_request(p);
+        finish_with_message(a, KAFKA_NOT_ENOUGH_REPLICAS,
+                            "The partition has lost the state of this producer, and cannot tell "
+                            "whether it already has this batch. "
+                            "Send it from a new producer with a current timestamp, or lower "
+                            "producer.id.expiration.ms to 600000; "
+                            "either may store it twice.");
         return false;
     case PRODUCER_FENCED:
         refuse(a, p, KAFKA_INVALID_PRODUCER_EPOCH);
@@ -299,6 +304,9 @@ static bool try_append(struct append *a, struct partition *p)
         a->disk_full = e == ERR_NOSPACE; /* also the disks of the followers */
         append_finish(a, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return true;
+    }
+    if (a->copy.source != 0) {
+        copy_guard_appended(p, a->copy.source);
     }
     a->base_offset = at.base_offset;
     a->last_offset = at.last_offset;
@@ -508,6 +516,7 @@ void appends_advance(struct partition *p, enum err e)
 
 void appends_follow_lead(struct partition *p)
 {
+    new_producer_id_request(p);
     if (!p->replica.role.serving) { /* what these have written may be gone */
         append_finish_all(&p->acks_waiting, KAFKA_NOT_LEADER_OR_FOLLOWER);
         append_finish_all(&p->write_waiting, KAFKA_NOT_LEADER_OR_FOLLOWER);

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "broker/core/request.h"
+#include "broker/partition/copy_guard.h"
 #include "broker/partition/partition.h"
 #include "protocol/record_batch.h"
 
@@ -31,6 +32,7 @@ struct append {
     bool unverified;
     /* Transaction version 2 (KIP-890): each transaction has its own epoch, so its first batch has sequence 0. */
     bool starts_at_zero;
+    struct copy_condition copy;
     void (*done)(struct append *a); /* on the request's core */
 
     /* The answer. log_append_time_ms is given; it becomes later where the partition has a later one. */

@@ -26,6 +26,7 @@
 #include "base/sort.h"
 #include "protocol/batch_copy_range.h"
 #include "storage/producers/producers_internal.h"
+#include "storage/producers/unknown_loss.h"
 
 #include <stdlib.h>
 
@@ -217,7 +218,7 @@ enum producer_verdict producers_check(const struct producers *p, const struct ba
     const enum producer_verdict verdict = check_entry(p, one, header, duplicate);
 
     if (p->forgotten.end == 0 || verdict == PRODUCER_DUPLICATE || verdict == PRODUCER_FENCED ||
-        !forgotten_may_repeat(&p->forgotten, header)) {
+        !(forgotten_may_repeat(&p->forgotten, header) || unknown_loss_may_repeat(p, header))) {
         return verdict;
     }
     /* PRODUCER_OUT_OF_ORDER must be certain too, because a client then sends the batch again under a new epoch. */
@@ -289,6 +290,7 @@ enum err producers_add(struct producers *p, const struct batch_header *header,
     }
     if (header->producer_id == FORGOTTEN_PRODUCER_ID && header->record_count == 0) {
         forgotten_add(&p->forgotten, forgotten_from_header(header, append_time_ms));
+        p->has_new_id = false;
     }
     /* With LogAppendTime, the kept batch does not have the client's timestamp. */
     if ((header->attributes & (BATCH_LOG_APPEND_TIME | BATCH_DELETE_HORIZON)) ==
@@ -549,6 +551,7 @@ void producers_forget_sequences(struct producers *p)
 {
     producers_forget_files(p);
     p->forgotten = (struct forgotten){0};
+    p->has_new_id = false;
     p->skew_ms = p->skew_seen_ms = 0;
     list_for_each (&p->by_age, link) {
         producer_forget(p, CONTAINER_OF(link, struct producer_entry, by_age));

@@ -41,6 +41,8 @@ struct producers {
     uint64_t seed;
 
     struct forgotten forgotten;
+    int64_t new_id; /* see unknown_loss_set_new_id() */
+    bool has_new_id;
     /* How far the clients' timestamps were ahead of the append times, and when that last happened. It bounds the timestamps of batches
      * that can no longer be read. Both are 0 if the difference never exceeded CLOCK_SKEW_MS. */
     int64_t skew_ms, skew_seen_ms;

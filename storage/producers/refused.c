@@ -10,7 +10,7 @@
 struct refused_batch {
     int64_t producer_id, time_ms;
     int32_t sequence;
-    int16_t epoch;
+    int16_t epoch, first_epoch;
 };
 
 static struct refused_batch *find(const struct refused *r, int64_t producer_id)
@@ -56,14 +56,18 @@ void refused_add(struct refused *r, const struct batch_header *header, int64_t n
     if (one != NULL && (header->producer_epoch < one->epoch || refused_before(r, header))) {
         return;
     }
+    int16_t first_epoch = header->producer_epoch;
+
     if (one != NULL) {
+        first_epoch = one->first_epoch;
         remove_entry(r, one);
     }
     if (make_room(r)) {
         r->at[r->count++] = (struct refused_batch){.producer_id = header->producer_id,
                                                    .time_ms = now_ms,
                                                    .sequence = header->base_sequence,
-                                                   .epoch = header->producer_epoch};
+                                                   .epoch = header->producer_epoch,
+                                                   .first_epoch = first_epoch};
     }
 }
 
@@ -73,6 +77,13 @@ bool refused_before(const struct refused *r, const struct batch_header *header)
 
     return one != NULL && one->epoch == header->producer_epoch &&
            is_after(header->base_sequence, one->sequence);
+}
+
+bool refused_in_earlier_epoch(const struct refused *r, const struct batch_header *header)
+{
+    const struct refused_batch *one = find(r, header->producer_id);
+
+    return one != NULL && one->first_epoch < header->producer_epoch;
 }
 
 void refused_remove(struct refused *r, int64_t producer_id)

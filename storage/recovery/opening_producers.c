@@ -1,11 +1,11 @@
 /* storage/recovery/opening_producers.c: recovers the producers of deleted segments when a log is scanned from its beginning.
  *
  * A checkpoint that no longer matches the files still has their state. After a crash, the files of the segments that were deleted since
- * that checkpoint have the rest. If either is missing, those producers are forgotten (storage/producers/forgotten.h).
+ * that checkpoint have the rest. If either is missing, those producers are forgotten (storage/producers/unknown_loss.h).
  */
 #include "base/log.h"
-#include "protocol/batch_copy_range.h"
 #include "storage/producers/aborted_spill.h"
+#include "storage/producers/unknown_loss.h"
 #include "storage/recovery/opening.h"
 
 enum {
@@ -50,15 +50,15 @@ static enum err scan_deleted(struct opening *o, const struct segment_name *name,
     return e == ERR_NOMEM || e == ERR_NOSPACE ? e : OK;
 }
 
-/* The lost batches were appended before `created_ms`. The bound allows for clocks that were ahead, as far as that refuses no batch that a
- * client with a correct clock is still sending. */
+/* The lost batches were appended before `created_ms`. The timestamp matters only for a producer whose id this cluster has not
+ * allocated. It allows for clocks that were ahead, as far as that refuses no batch that a client with a correct clock is still sending. */
 static void forget_below(struct opening *o, int64_t offset, int64_t created_ms)
 {
     producers_clear(o->log->producers);
     producers_lose(
         o->log->producers,
         (struct forgotten){.end = offset,
-                           .id_max = COPY_RANGE_PRODUCER_MIN - 1,
+                           .id_max = UNKNOWN_LOSS_ID_MAX,
                            .timestamp_max = MIN(created_ms + AHEAD_MS_MAX, o->now_ms - DELIVERY_MS),
                            .append_ms = created_ms,
                            .has_copies = true},

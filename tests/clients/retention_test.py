@@ -2,9 +2,10 @@
 """Old records go: by age, by size, on request; and what went does not come back after `kill -9`."""
 import contextlib
 import os
+import pathlib
 import time
 
-from ask import Client
+from ask import Client, Refused, patiently
 from batch import batch
 from cli import rows, weir
 from node import CLI, WAIT_S, Node, Tests, run, until
@@ -83,6 +84,29 @@ def the_time_of_an_append_survives_kill_9():
                 time.sleep(0.01)
 
 
+def a_corrupt_checkpoint_admits_no_retry_from_a_clock_that_is_ahead():
+    def first_batch(client):
+        return batch(producer_id=client.producer_id()[0], producer_epoch=0, sequence=0, first_time=int(time.time() + 1800) * 1000)
+
+    with Node(*SETTINGS) as node:
+        with Client(node.at) as client:
+            client.create("t", 1)
+            retry = first_batch(client)
+            client.produce("t", 0, retry)
+            client.trim("t", 0)
+            [folder] = pathlib.Path(node.data).glob("data/topics/t/*/")
+            until(lambda: all(int(path.name[:20]) > 0 for path in folder.glob("*.log")), "the segment is deleted")
+            client.produce("t", 0, batch())
+        node.stop()
+        (folder / "checkpoint").write_bytes(bytes(100))
+        node.start()
+        with Client(node.at) as client:
+            patiently(client.produce, "t", 0, first_batch(client))
+            with contextlib.suppress(Refused):
+                client.produce("t", 0, retry)
+            assert client.end_of("t", 0) == 3
+
+
 def record_timestamps_count_if_the_topic_says_so():
     with Node(*SETTINGS) as node, Client(node.at) as client:
         for topic in "append", "record":
@@ -152,6 +176,7 @@ def main():
     for test in (an_idle_topic_loses_all_records_when_their_time_is_over,
                  the_brokers_settings_hold_where_the_topic_says_nothing, a_topic_keeps_its_size,
                  the_time_of_an_append_survives_kill_9, record_timestamps_count_if_the_topic_says_so,
+                 a_corrupt_checkpoint_admits_no_retry_from_a_clock_that_is_ahead,
                  it_is_told_when_records_go_next, trimmed_records_are_gone_at_once_and_for_good):
         t.test(test)
     t.end()

@@ -7,6 +7,7 @@
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/partition/leader_updates.h"
 #include "broker/partition/near_replica.h"
+#include "broker/partition/new_producer_id.h"
 #include "broker/partition/produce_forward.h"
 #include "broker/partition/reassignment_apply.h"
 #include "broker/partition/throttle.h"
@@ -195,6 +196,11 @@ bool produce_forward_start(struct request *rq, struct produce_forward *p)
     (void)rq;
     (void)p;
     return false;
+}
+
+void new_producer_id_request(struct partition *p)
+{
+    (void)p;
 }
 
 bool near_replica_wanted(const struct config *config)

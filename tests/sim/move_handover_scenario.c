@@ -2,8 +2,10 @@
  *
  * Odd seeds use FIFO queues, and every other pair of seeds runs at feature level 4.
  */
+#include "broker/queues/share_call.h"
 #include "broker/sqs/forward/move_change.h"
 #include "tests/sim/operator/shell.h"
+#include "tests/sim/script_records.h"
 #include "tests/sim/sqs_caller.h"
 #include "tests/sim/sqs_clients.h"
 
@@ -15,6 +17,7 @@ struct handover {
     struct estate e;
     struct sqs_caller *sqs;
     const char *host, *queue, *dead;
+    int queue_node; /* has a replica of `queue` */
     bool is_fifo, is_level_4;
 };
 
@@ -95,7 +98,8 @@ static int64_t copy_count(const struct handover *h)
     int64_t count = -LETTERS;
 
     for (int32_t i = 0; i < (h->is_fifo ? 1 : 2); i++) {
-        count += replica_promised(&script_replica(h->e.primary->client, 0, h->queue, i)->replica);
+        count += replica_promised(
+            &script_replica(h->e.primary->client, h->queue_node, h->queue, i)->replica);
     }
     return count;
 }
@@ -382,4 +386,141 @@ SCENARIO(move_handover_ignores_a_deposed_mover, SIM_FEW_SEEDS)
     SCENARIO_CHECK(redrive(&h) == 1, "a mover without a majority has settled its task");
     run_task(&h, "COMPLETED");
     end(&h, LETTERS);
+}
+
+/* The records without ids stand for the copies that 0.2.0 wrote just before it stopped. */
+SCENARIO(move_handover_distrusts_the_first_part_of_a_resumed_old_task, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin_with(&h, run, 1, true);
+    (void)start_task(&h);
+    estate_sleep(&h.e, 300);
+    if (!h.is_fifo) {
+        (void)shell_until(&h.e, h.e.primary, "produce q 0 1 2 -p 1");
+    }
+    upgrade(&h);
+    end(&h, h.is_fifo ? LETTERS : 1 + LETTERS);
+}
+
+/* ---- deposed leaders ---- */
+
+static struct sim_node *machine(const struct handover *h, int node)
+{
+    return h->e.primary->stage.brokers[node].machine;
+}
+
+static void move_onto(struct handover *h, const char *topic, const char *nodes)
+{
+    (void)shell_until(&h->e, h->e.primary,
+                      estate_text(&h->e, "partition move %s --onto %s", topic, nodes));
+    estate_sleep(&h->e, SETTLE_MS);
+}
+
+/* The old leader's second write reaches the destination only after its successor has finished the task. */
+SCENARIO(move_handover_refuses_the_delayed_write_of_a_deposed_mover, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin_with(&h, run, 3, run->seed / 2 % 2);
+    struct site *s = h.e.primary;
+    const int old = script_leader(s->client, h.dead, 0);
+    const int store = script_leader(s->client, "__share_group_state", 0);
+
+    h.queue_node = (old + 1) % 3 == store ? (old + 2) % 3 : (old + 1) % 3;
+    move_onto(&h, h.queue, estate_text(&h.e, "%d", h.queue_node));
+    (void)start_task(&h);
+    estate_sleep(&h.e, 900);
+    sim_net_cut(machine(&h, old), machine(&h, h.queue_node));
+    estate_sleep(&h.e, 300);
+    sim_net_cut_both(machine(&h, old), machine(&h, 3 - old - h.queue_node));
+    estate_sleep(&h.e, SETTLE_MS);
+    SCENARIO_CHECK(copy_count(&h) == LETTERS, "no successor has finished the task");
+    sim_net_heal_all(run->sim);
+    end(&h, LETTERS);
+}
+
+/* Other records arrive between the search and the first write, so the destination cannot rule out a copy among them. */
+SCENARIO(move_handover_searches_again_after_a_conflict, SIM_FEW_SEEDS)
+{
+    enum { OTHERS = 100, LATENCY_US = 30 * US_PER_MS };
+    const struct batch_builder_record other = {.key = BYTES("k"), .value = BYTES("other")};
+    struct handover h;
+
+    begin_with(&h, run, 3, run->seed / 2 % 2);
+    const int mover = script_leader(h.e.primary->client, h.dead, 0);
+
+    h.queue_node = (mover + 1) % 3;
+    move_onto(&h, h.queue, estate_text(&h.e, "%d", h.queue_node));
+    sim_net_latency_set(machine(&h, mover), machine(&h, h.queue_node), LATENCY_US, LATENCY_US);
+    (void)start_task(&h);
+    for (int i = 0; i < OTHERS; i++) {
+        (void)script_try_produce(h.e.primary->client, h.queue, 0, &other, 1);
+        estate_sleep(&h.e, 10);
+    }
+    end(&h, LETTERS + OTHERS);
+}
+
+static void ignore_result(struct share_call *call)
+{
+    (void)call;
+}
+
+static bool is_done(void *call)
+{
+    return ((const struct share_call *)call)->is_done;
+}
+
+/* Accepts the record at `accepted` unless that is -1, and returns the number of records that the same call has acquired. */
+static int32_t take_one(struct handover *h, int node, int64_t accepted, bool stores_lock)
+{
+    const struct partition *p = script_replica(h->e.primary->client, node, h->dead, 0);
+    const struct share_ack ack = {accepted, accepted, &(int8_t){SHARE_ACK_ACCEPT}, 1};
+    struct share_part part = {.request = {.topic_id = p->key.topic_id,
+                                          .acks = &ack,
+                                          .ack_count = accepted >= 0,
+                                          .acquire = true}};
+    struct share_call take = {.core = p->core,
+                              .group = bytes_of(estate_text(&h->e, "sqs.%s", h->dead)),
+                              .member = BYTES("worker"),
+                              .parts = &part,
+                              .count = 1,
+                              .records_max = 1,
+                              .bytes_max = 1024,
+                              .record_limit = true,
+                              .wait_us = US_PER_S,
+                              .may_create = true,
+                              .receive = {.is_wanted = stores_lock, .hide_ms = SETTLE_MS},
+                              .done = ignore_result};
+
+    (void)core_act_as(take.core);
+    take.core->now_us = env_now_us(take.core->env);
+    share_call_start(&take);
+    (void)core_act_as(NULL);
+    env_wake(take.core->env, take.core->poller);
+    SCENARIO_CHECK(sim_run_until(h->e.sim, is_done, &take, PATIENCE_US), "the fetch hangs");
+    (void)core_act_as(take.core);
+    share_call_end(&take);
+    (void)core_act_as(NULL);
+    return part.result.acquired_count;
+}
+
+/* The leader loses its majority just after a confirmation, but can still commit the state of its groups. */
+SCENARIO(move_handover_gets_no_message_from_a_leader_without_a_majority, SIM_FEW_SEEDS)
+{
+    const bool stores_lock = run->seed % 2;
+    struct handover h;
+
+    begin_with(&h, run, 3, false);
+    const int store = script_leader(h.e.primary->client, "__share_group_state", 0);
+
+    move_onto(&h, h.dead, estate_text(&h.e, "%d,%d", (store + 1) % 3, (store + 2) % 3));
+    const int old = script_leader(h.e.primary->client, h.dead, 0);
+
+    SCENARIO_CHECK(take_one(&h, old, -1, stores_lock) == 1, "nothing is delivered");
+    sim_net_cut_both(machine(&h, old), machine(&h, 3 - old - store));
+    SCENARIO_CHECK(take_one(&h, old, stores_lock ? -1 : 0, stores_lock) == 0,
+                   "a leader without a majority has delivered a message");
+    sim_net_heal_all(run->sim);
+    end(&h, 0);
 }

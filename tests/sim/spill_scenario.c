@@ -13,6 +13,7 @@
 #include "storage/plog_producers.h"
 #include "storage/plog_raft.h"
 #include "storage/producers/aborted_spill.h"
+#include "storage/producers/unknown_loss.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_storage.h"
 #include "tests/sim/squeeze.h"
@@ -386,6 +387,30 @@ SCENARIO(spilled_producers_survive_a_crash_between_a_trim_and_its_checkpoint, SI
     storage_host_free(s->host);
 }
 
+static void check_unknown_loss(struct producers *p)
+{
+    enum { NEW_ID = 1 << 20 };
+    struct batch_header ahead = {.base_timestamp = INT64_MAX, .max_timestamp = INT64_MAX},
+                        fresh = ahead;
+    struct producer_duplicate d;
+    int64_t offset;
+
+    fresh.producer_id = NEW_ID + 1;
+    SCENARIO_CHECK(producers_check(p, &fresh, &d) == PRODUCER_FORGOTTEN &&
+                       unknown_loss_needs_new_id(p),
+                   "a client's clock is trusted");
+    unknown_loss_set_new_id(p, NEW_ID);
+    producers_refused(p, &ahead, 0);
+    SCENARIO_CHECK(verdict(p, 0, 0, &offset) == PRODUCER_FORGOTTEN &&
+                       producers_check(p, &ahead, &d) == PRODUCER_FORGOTTEN,
+                   "a retry would be stored");
+    ahead.producer_epoch++;
+    producers_refused(p, &ahead, 0);
+    SCENARIO_CHECK(producers_check(p, &fresh, &d) == PRODUCER_APPEND &&
+                       producers_check(p, &ahead, &d) == PRODUCER_APPEND,
+                   "a new batch is refused");
+}
+
 SCENARIO(spilled_producers_of_a_corrupt_checkpoint_are_refused_until_they_expire, SIM_FEW_SEEDS)
 {
     const struct batch_header mark = {.producer_id = COPY_RANGE_PRODUCER_MIN};
@@ -400,7 +425,7 @@ SCENARIO(spilled_producers_of_a_corrupt_checkpoint_are_refused_until_they_expire
     SCENARIO_CHECK(visit_files(s, "/checkpoint", true) > 0, "there is no checkpoint");
     for (int life = 0; life < 2; life++) {
         restart(s);
-        SCENARIO_CHECK(is_forgotten(s, load(s, 0), 0), "nothing was lost");
+        check_unknown_loss(plog_producers(log_of(s)));
     }
     struct producers *copy = export_at(s, plog_end(log_of(s)));
     const int64_t now_ms = env_wall_ms(s->host->env);

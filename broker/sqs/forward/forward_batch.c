@@ -228,7 +228,8 @@ static struct move_history history_of(const struct plan *p, const struct forward
                                          .partition = source->place.partition,
                                          .offset = source->place.offset,
                                          .was_received = source->first_received_ms > 0,
-                                         .was_reset = source->state_epoch != 0};
+                                         .was_reset = source->state_epoch != 0,
+                                         .was_resumed = p->batch->repeats->was_resumed};
 
     return p->batch->is_move ? move_history_of(p->image, message, p->forwarding)
                              : (struct move_history){MOVE_NEVER, MOVE_NEVER, false};
@@ -416,6 +417,9 @@ static enum err plan_write(struct plan *p, int32_t first)
         .batch = b,
         .queue = arena_copy(&b->arena, queue->name),
         .slots = slots};
+    if (b->is_move) {
+        w->send.copy = forward_repeats_condition(b->repeats, queue->topic_id);
+    }
     for (int32_t i = first; i < p->count; i++) {
         if (p->records[i].queue == queue) {
             entries[w->send.count].record = p->records[i].record;
@@ -498,15 +502,22 @@ static void sent(struct queue_send *send)
 {
     struct forward_write *w = CONTAINER_OF(send, struct forward_write, send);
     struct forward_batch *b = w->batch;
+    bool has_conflict = false;
 
     for (int32_t i = 0; i < send->count; i++) {
         if (send->entries[i].error == KAFKA_NONE) {
             *w->slots[i].ack = SHARE_ACK_ACCEPT;
             b->written++;
             b->core->stats.sqs_forwarded++;
+        } else if (send->entries[i].error == COPY_CONFLICT) {
+            b->has_conflict = has_conflict = true;
         } else {
             note_error(w, &w->slots[i], send->entries[i].error);
         }
+    }
+    if (b->is_move) {
+        forward_repeats_written(b->repeats, send->target.topic_id, send->copy.checked_end,
+                                has_conflict);
     }
     if (--b->pending == 0) {
         finish(b);

@@ -33,6 +33,7 @@ struct forward_batch {
     int32_t written, dropped;
     int64_t accepted_end;   /* all fetched records below this offset are accepted */
     enum kafka_error error; /* the error of a write that can be retried */
+    bool has_conflict;      /* a queue must be searched again before it takes its records */
     struct bytes problem;   /* explains `error` */
     struct bytes failure;   /* why the move task must fail, or null */
     size_t bytes;           /* size of the records being written; valid from the start */

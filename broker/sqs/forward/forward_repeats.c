@@ -20,6 +20,7 @@
 #include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
 #include "protocol/sqs_record.h"
+#include "protocol/wire.h"
 #include "schema/apis.h"
 
 #include <stdlib.h>
@@ -34,6 +35,7 @@ enum {
     MOVE_IDS_MAX = 128 * MOVE_BLOCK_IDS,
     ANY_OFFSET = -1,
     LOOKUP_LOG_START = -2, /* in place of a timestamp */
+    LOOKUP_END = -1,       /* likewise */
     QUEUES_MAX = 1 << 18,
     FETCH_BYTES = 256 << 10,
     RECORDS_BYTES_MAX = 128 << 20,
@@ -44,6 +46,8 @@ struct searched_queue {
     struct uuid topic_id;
     int32_t partition;
     int64_t next_offset;
+    int64_t checked_end;   /* a move task has read or written all copies below this offset */
+    bool has_conflict;     /* another writer's copies may follow checked_end */
     int64_t since_ms;      /* for a move task: the time from which the log was read */
     int64_t searched_ms;   /* when the last search began */
     ARRAY_OF(int64_t) ids; /* the numbers of the ids that were found; inverted for old tasks */
@@ -163,13 +167,23 @@ void forward_repeats_invalidate(struct forward_repeats *r)
     }
 }
 
-static enum err select_queue(struct forward_repeats *r, struct uuid topic_id, int32_t partition)
+static struct searched_queue *find_queue(const struct forward_repeats *r, struct uuid topic_id,
+                                         int32_t partition)
 {
     for (int32_t i = 0; i < r->queues.len; i++) {
-        r->wanted = &r->queues.at[i];
-        if (uuid_equal(r->wanted->topic_id, topic_id) && r->wanted->partition == partition) {
-            return OK;
+        if (uuid_equal(r->queues.at[i].topic_id, topic_id) &&
+            r->queues.at[i].partition == partition) {
+            return &r->queues.at[i];
         }
+    }
+    return NULL;
+}
+
+static enum err select_queue(struct forward_repeats *r, struct uuid topic_id, int32_t partition)
+{
+    r->wanted = find_queue(r, topic_id, partition);
+    if (r->wanted != NULL) {
+        return OK;
     }
     r->wanted = ARRAY_ADD(ARRAY_HEAP, &r->queues);
     if (r->wanted == NULL) {
@@ -228,7 +242,9 @@ static enum err check_partition(struct forward_repeats *r, struct repeat_query q
     const bool has_old_task = query.history.old_task_ms != MOVE_NEVER;
 
     since_ms = MIN(since_ms, MAX(query.history.old_task_ms, query.timestamp_ms));
-    if (query.is_fifo && since_ms > now_ms - RECENT_MS && !has_old_task) {
+    const bool drops_repeat = query.is_fifo && since_ms > now_ms - RECENT_MS && !has_old_task;
+
+    if (drops_repeat && !r->is_for_move) {
         return OK;
     }
     TRY(select_queue(r, query.queue, partition));
@@ -253,9 +269,9 @@ static enum err check_partition(struct forward_repeats *r, struct repeat_query q
     } else if (has_old_task && (!query.is_fifo || query.history.is_incomplete) &&
                has_same_body(r, query.record)) {
         *out = REPEAT_SAME_BODY;
-    } else if (r->is_for_move && may_be_deleted(q, &query)) {
+    } else if (r->is_for_move && !drops_repeat && may_be_deleted(q, &query)) {
         *out = REPEAT_MAY_BE_DELETED;
-    } else if (q->has_dropped_ids && *out == REPEAT_ABSENT) {
+    } else if (q->has_dropped_ids && !drops_repeat && *out == REPEAT_ABSENT) {
         *out = REPEAT_NOT_AMONG_NEWEST;
     }
     return OK;
@@ -281,6 +297,28 @@ enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query qu
         query.is_fifo = false; /* a partition does not drop the repeats of another one */
     }
     return OK;
+}
+
+/* ---- the writes of a move task ---- */
+
+struct copy_condition forward_repeats_condition(const struct forward_repeats *r, struct uuid queue)
+{
+    const struct searched_queue *q = find_queue(r, queue, 0);
+    const uint64_t source = wire_load_u64(r->topic_id.at) + (uint64_t)r->partition;
+
+    ASSERT(r->is_for_move && q != NULL && q->is_current);
+    return (struct copy_condition){(int64_t)MAX(source, (uint64_t)1), q->checked_end};
+}
+
+void forward_repeats_written(struct forward_repeats *r, struct uuid queue, int64_t checked_end,
+                             bool has_conflict)
+{
+    struct searched_queue *q = find_queue(r, queue, 0);
+
+    ASSERT(q != NULL);
+    q->checked_end = checked_end;
+    q->has_conflict = has_conflict;
+    q->is_current = q->is_current && !has_conflict;
 }
 
 /* ---- reading the queue ---- */
@@ -387,6 +425,7 @@ static void finish(struct forward_repeats *r, enum kafka_error error)
 
     sort_last_block(q);
     q->is_current = error == KAFKA_NONE;
+    q->checked_end = q->is_current ? MAX(r->first_end, q->next_offset) : q->checked_end;
     q->next_offset = error == KAFKA_OFFSET_OUT_OF_RANGE ? 0 : q->next_offset;
     arena_deinit(&r->arena);
     arena_init(&r->arena, RECORDS_BYTES_MAX);
@@ -531,7 +570,8 @@ static void log_start_found(struct routed_call *call, enum kafka_error error)
 
     if (oldest->offset > MAX(q->log_start, q->next_offset)) {
         q->deleted_ms = oldest->timestamp < 0 ? r->core->wall_ms : oldest->timestamp;
-        q->may_lack_own = r->was_interrupted;
+        q->may_lack_own |=
+            r->was_interrupted || (q->has_conflict && oldest->offset > q->checked_end);
     }
     q->log_start = oldest->offset;
     if (r->since_ms <= q->deleted_ms) {
@@ -551,6 +591,18 @@ static void oldest_found(struct routed_call *call, enum kafka_error error)
     }
 }
 
+static void end_found(struct routed_call *call, enum kafka_error error)
+{
+    struct forward_repeats *r = CONTAINER_OF(call, struct forward_repeats, call);
+
+    if (error == KAFKA_NONE) {
+        r->first_end = offset_lookup_result(call);
+        look_up(r, 0, oldest_found);
+    } else {
+        finish(r, error);
+    }
+}
+
 void forward_repeats_search(struct forward_repeats *r)
 {
     ASSERT(r->needs_search);
@@ -563,7 +615,7 @@ void forward_repeats_search(struct forward_repeats *r)
     if (sqs_router_of(r->core) == NULL) {
         finish(r, KAFKA_STORAGE_ERROR);
     } else if (r->is_for_move) {
-        look_up(r, 0, oldest_found);
+        look_up(r, LOOKUP_END, end_found);
     } else {
         look_up(r, r->since_ms, start_found);
     }

@@ -3,13 +3,15 @@
  * After a failover or a failed request, a forwarder gets records again that its queue may have. A FIFO queue drops such a repeat only within
  * five minutes. So before the forwarder writes an older record, it reads the queue's log from the earliest time at which it could have
  * written that record, and collects its own `weir-id` values. Nothing is stored, and a forwarder that keeps up reads nothing.
- * A standard queue drops no repeats, so a move task always reads it. A subscription never does.
+ * A subscription never reads a standard queue. A move task reads every queue, and writes on the condition that no other copy has arrived
+ * since (broker/partition/copy_guard.h).
  *
  * OWNER    The core of the source partition.
  */
 #pragma once
 
 #include "base/array.h"
+#include "broker/partition/copy_guard.h"
 #include "broker/sqs/forward/move_history.h"
 #include "broker/sqs/route/offset_lookup.h"
 #include "protocol/batch_builder.h"
@@ -28,6 +30,7 @@ struct forward_repeats {
     struct uuid forwarding_id; /* forward_id_of(); the caller sets it before a search */
     bool
         was_interrupted; /* likewise: this move task may have copied a record without removing it */
+    bool was_resumed;    /* likewise: another leader may have begun this move task */
     bool needs_search;   /* forward_repeats_check() has returned ERR_AGAIN */
     enum kafka_error error; /* of the last search */
 
@@ -36,6 +39,7 @@ struct forward_repeats {
     struct searched_queue *wanted; /* the queue to search */
     bool has_leftovers;            /* an old task may have copied one of the checked records */
     int64_t since_ms, end;
+    int64_t first_end; /* the queue's high watermark when the search began */
     struct arena arena;
     struct routed_call call;
     struct describe_producers_response described;
@@ -79,6 +83,12 @@ enum err forward_repeats_check(struct forward_repeats *r, struct repeat_query qu
                                enum repeat_result *out);
 /* Calls done() once, possibly inside this function. A search that fails keeps its progress. */
 void forward_repeats_search(struct forward_repeats *r);
+
+/* Returns the condition for a move task's write to a queue in which its records were found absent. */
+struct copy_condition forward_repeats_condition(const struct forward_repeats *r, struct uuid queue);
+/* Call when that write has ended, with the condition's new checked_end. */
+void forward_repeats_written(struct forward_repeats *r, struct uuid queue, int64_t checked_end,
+                             bool has_conflict);
 
 /* The uncompressed records of a batch, which may point into `room`. Fails as compression_unpack() does. */
 enum err forward_unpack(struct core *c, const struct batch *batch, struct buf *room,

@@ -21,8 +21,9 @@ enum {
     OWNER_BYTES_MAX = 64 << 10,
     IDLE_WAIT_US = 600 * US_PER_S,
     MOVE_WAIT_US = 100 * US_PER_MS,
-    MOVE_STEPS_PER_S = 10, /* fetches per second of a move task with a rate limit */
-    CROWDED_US = US_PER_S, /* the pause if the budget for retries is used up */
+    MOVE_STEPS_PER_S = 10,        /* fetches per second of a move task with a rate limit */
+    CROWDED_US = US_PER_S,        /* the pause if the budget for retries is used up */
+    CONFLICT_US = 20 * US_PER_MS, /* lets a conflicting copy commit, so that a search finds it */
     SYNC_US = 5 * US_PER_S,
     HELD_US_MAX = 10 * US_PER_S, /* from a fetch to its write; the locks expire after 30 s */
     REPORT_GAP_US = US_PER_S, /* so the count of moved messages can be too low after a failover */
@@ -239,8 +240,9 @@ static void started(struct task *t)
         if (f->kind == FORWARDING_MOVE_TASK) {
             f->move.copied_end = partition_high_watermark(p);
             f->move.progress = move_progress_of(r, f->partition);
-            f->move.was_interrupted |=
+            f->repeats.was_resumed =
                 f->move.progress.end_offset >= 0 || leader_since_ms(p) > r->created_ms;
+            f->move.was_interrupted |= f->repeats.was_resumed;
         }
         if (f->kind == FORWARDING_MOVE_TASK && f->move.progress.end_offset < 0) {
             f->move.progress.end_offset = partition_high_watermark(p);
@@ -364,7 +366,10 @@ static void start_writes(struct forward_claim *claim)
     if (e == OK) {
         begin_step(f, FORWARDER_WRITING, written);
         forward_claim_hold(claim, f->batch.bytes, f->failures > 0);
-        share_call_end(&f->call);
+        if (f->kind ==
+            FORWARDING_SUBSCRIPTION) { /* a move task needs the records again after a conflict */
+            share_call_end(&f->call);
+        }
     } else if (f->repeats.needs_search) {
         begin_step(f, FORWARDER_SEARCHING, searched);
         forward_repeats_search(&f->repeats);
@@ -426,12 +431,24 @@ static void note_moved(struct forwarder *f, const struct forwarding_record *task
     }
 }
 
+static void write_again(struct task *t)
+{
+    claim_budget(forwarder_in(t, FORWARDER_WRITING));
+}
+
 static void written(struct task *t)
 {
     struct forwarder *f = forwarder_in(t, FORWARDER_WRITING);
     const struct forward_batch *b = &f->batch;
 
     forward_claim_end(&f->claim);
+    /* The task keeps its locks, because another fetch would count as a receive of the messages. */
+    if (b->has_conflict && b->written == 0 && b->error == KAFKA_NONE) {
+        forward_batch_clear(&f->batch);
+        task_sleep(t, CONFLICT_US, write_again);
+        return;
+    }
+    share_call_end(&f->call);
     forwarder_count_losses(f, b->dropped);
     f->finished_end = MAX(f->finished_end, b->accepted_end);
     f->is_behind = f->is_behind && f->finished_end < f->fetch_end;
@@ -473,11 +490,11 @@ static void counted(struct task *t)
         const struct forwarding_record *r = active_record(f);
 
         f->move.progress.is_settled =
-            r != NULL && move_shares_ids(r) && s->start_offset >= f->move.copied_end;
+            r != NULL && (s->start_offset >= f->move.copied_end ||
+                          (!move_shares_ids(r) && !f->move.was_interrupted));
         f->move.progress.is_done = f->move.is_unsaved = true;
-        /* Below feature level 5, only a task's failure tells later moves to look for its copies. */
-        if (r != NULL && !move_shares_ids(r) && f->move.was_interrupted &&
-            s->start_offset < f->move.copied_end) {
+        /* Below feature level 5, a task's failure tells later moves to look for its copies. */
+        if (r != NULL && !move_shares_ids(r) && !f->move.progress.is_settled) {
             task_fail(t,
                       "the task was interrupted, and may have copied a message that is now hidden; "
                       "start another task later");

@@ -29,7 +29,9 @@ struct move_progress {
     int64_t end_offset;
     int64_t moved;
     bool is_done;
-    bool is_settled; /* no message that any task may have copied is still in the partition */
+    /* No message that any task may have copied is still in the partition. Without MOVE_SINCE, that covers only this task's copies.
+     * 0.2.0 ignores the flag, and never sets it. */
+    bool is_settled;
 };
 
 struct subscription_group {

@@ -33,17 +33,23 @@ struct move_history move_history_of(const struct image *image, struct move_messa
         const bool is_old = !move_shares_ids(task), is_completed = task->state == MOVE_COMPLETED;
 
         old_count += is_old;
+        /* The copies of 0.2.0 in a standard queue have no id. */
+        if (task == running && is_old && message.was_resumed && move_is_standard(task)) {
+            h.old_task_ms = MIN(h.old_task_ms, task->created_ms);
+        }
         if (task == running || task->created_ms < first_ms ||
             (is_old && is_completed && is_replay)) {
             continue;
         }
         const struct move_progress progress = move_progress_of(task, message.partition);
-        /* An older broker does not report the messages that it has copied beyond the end offset. */
+        /* 0.2.0 does not report the messages that it has copied beyond the end offset. A completed task has left one behind only if it
+         * was hidden. A FIFO message is also hidden while an earlier one of its group is. */
+        const bool is_old_fifo = is_old && !move_is_standard(task);
         const bool is_in_range = !progress.is_done || message.offset < progress.end_offset ||
-                                 (is_old && (!is_completed || message.was_received));
+                                 (is_old && (!is_completed || message.was_received)) ||
+                                 (is_old_fifo && !progress.is_settled);
 
-        /* A FIFO message is also hidden while an earlier one of its group is. */
-        if (is_old && (is_in_range || !move_is_standard(task))) {
+        if (is_old_fifo || (is_old && is_in_range)) {
             h.old_task_ms = MIN(h.old_task_ms, task->created_ms);
         }
         if (is_in_range &&

@@ -23,6 +23,7 @@
 #include "base/uuid.h"
 #include "broker/core/caller.h"
 #include "broker/core/core.h"
+#include "broker/partition/copy_guard.h"
 #include "protocol/batch_builder.h"
 #include "schema/errors.h"
 
@@ -64,6 +65,8 @@ struct queue_send {
     struct queue_target target;
     struct queue_send_entry *entries; /* at least one */
     int32_t count;
+    /* Optional; entries may then fail with COPY_CONFLICT. Each write advances checked_end. One send per source and queue at a time. */
+    struct copy_condition copy;
     void (*done)(struct queue_send *op);
 
     /* Private to broker/sqs/route/. */

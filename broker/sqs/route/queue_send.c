@@ -45,6 +45,7 @@ struct stream_key {
     struct uuid topic_id;
     int32_t partition;
     const struct caller *caller;
+    int64_t copy_source; /* a send with a condition shares its batches with no other */
 };
 
 struct send_stream {
@@ -88,7 +89,8 @@ static bool is_stream(const struct map_link *link, const void *wanted)
     const struct stream_key *b = wanted;
 
     return uuid_equal(a->topic_id, b->topic_id) && a->partition == b->partition &&
-           a->caller->is_node == b->caller->is_node && a->caller->checks == b->caller->checks &&
+           a->copy_source == b->copy_source && a->caller->is_node == b->caller->is_node &&
+           a->caller->checks == b->caller->checks &&
            bytes_equal(caller_principal(a->caller), caller_principal(b->caller)) &&
            (a->caller->listener.len == 0) == (b->caller->listener.len == 0) &&
            bytes_equal(host_of(a->caller), host_of(b->caller));
@@ -126,7 +128,7 @@ static struct send_stream *stream_of(struct sqs_router *r, const struct stream_k
     s->caller = *caller;
     s->caller.principal = keep_name(s->names, caller->principal);
     s->caller.listener = keep_name(s->names + caller->principal.len, caller->listener);
-    s->key = (struct stream_key){key->topic_id, key->partition, &s->caller};
+    s->key = (struct stream_key){key->topic_id, key->partition, &s->caller, key->copy_source};
     s->producer.id = -1;
     task_init(&s->task, r->core, ARENA_BYTES_MAX);
     map_add(&r->streams, hash, &s->link);
@@ -271,6 +273,12 @@ static void write_failed(struct send_stream *s, struct send_batch *first, enum k
     }
 }
 
+/* Returns the condition of the batch's first send. The batch must have an entry. */
+static struct copy_condition *condition_of(struct send_batch *b)
+{
+    return &CONTAINER_OF(list_first(&b->entries), struct queue_send_entry, link)->send->copy;
+}
+
 static void written(struct routed_call *call, enum kafka_error error)
 {
     struct send_stream *s = CONTAINER_OF(call, struct send_stream, write);
@@ -278,9 +286,13 @@ static void written(struct routed_call *call, enum kafka_error error)
 
     ASSERT(s->state == STREAM_WRITING && first != NULL);
     if (error == KAFKA_NONE) {
+        const int64_t offset = s->produced.responses.at[0].partition_responses.at[0].base_offset;
+
+        if (s->key.copy_source != 0 && !list_empty(&first->entries)) {
+            condition_of(first)->checked_end = offset + first->records.count;
+        }
         s->sequence = batch_sequence_add(s->sequence, first->records.count);
-        send_batch_complete(take_first(s), error,
-                            s->produced.responses.at[0].partition_responses.at[0].base_offset);
+        send_batch_complete(take_first(s), error, offset);
     } else {
         write_failed(s, first, error);
     }
@@ -302,7 +314,10 @@ static enum err write_first(struct send_stream *s, struct send_batch *first)
     e = e == OK ? batch_builder_finish(&first->records, &options, &batch) : e;
     if (e == OK) {
         struct produce_request_partition partition = {.index = s->key.partition,
-                                                      .records = buf_view(&batch)};
+                                                      .records = buf_view(&batch),
+                                                      .weir_copy_source = s->key.copy_source,
+                                                      .weir_checked_end =
+                                                          condition_of(first)->checked_end};
         struct produce_request_topic topic = {.topic_id = s->key.topic_id,
                                               .partition_data = {&partition, 1}};
         const struct produce_request in = {
@@ -496,7 +511,7 @@ void queue_send_start(struct core *c, struct queue_send *op)
         c->image == NULL ? NULL : image_topic_by_id(c->image, op->target.topic_id);
     const struct caller *node = &CALLER_NODE;
     struct stream_key key = {op->target.topic_id, 0,
-                             op->target.caller == NULL ? node : op->target.caller};
+                             op->target.caller == NULL ? node : op->target.caller, op->copy.source};
     struct send_stream *s = NULL;
 
     ASSERT_ON_CORE(c);

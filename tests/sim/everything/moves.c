@@ -3,8 +3,7 @@
  * Tasks are cancelled and repeated, redrives are killed, and a consumer hides dead letters. A message may fail any number of times.
  * The model is the two logs: each record of the dead-letter queue is a death, and each record with a move's id is a return.
  *
- * CHECKED  Once the dead-letter queue is empty, each message has returned as often as it has died. No dead letter returns twice, except
- *          that the delayed write of a task may repeat that of another task in a standard queue.
+ * CHECKED  Once the dead-letter queue is empty, each message has returned as often as it has died. No dead letter returns twice.
  */
 #include "broker/core/node.h"
 #include "protocol/queue_headers.h"
@@ -183,9 +182,9 @@ static void take_return(void *context, const struct script_record *r)
     }
     for (int32_t i = 0; i < model->return_count; i++) {
         if (model->returns[i].id_hash == id_hash) {
-            SCENARIO_CHECK(model->moves->is_fifo
-                               ? r->timestamp_ms - model->returns[i].timestamp_ms < DEDUPLICATION_MS
-                               : !is_redriven && !model->returns[i].is_redriven,
+            SCENARIO_CHECK(model->moves->is_fifo &&
+                               (is_redriven || model->returns[i].is_redriven) &&
+                               r->timestamp_ms - model->returns[i].timestamp_ms < DEDUPLICATION_MS,
                            "a dead letter of message %.*s has returned twice", BYTES_ARG(r->value));
             return;
         }
