@@ -28,6 +28,8 @@ COUNT = 12000  # records of each writer in a round
 ENDLESS, MORE, LEAVE_S = 1 << 30, 2000, 30  # a writer that goes on has so many more acknowledged in that time
 WAIT_S, LARGE_BYTES = 8, 500000
 ATTEMPTS_S = 2  # in which a node tries to connect again
+# A connection moves to its partition's core after 16 requests, and that core can notice a dead node one heartbeat later.
+SETTLING_REQUESTS = 40
 WORST = 0.1    # of the troubles: all nodes die
 
 
@@ -184,7 +186,8 @@ def no_batch_waits_for_a_leader_that_is_gone(lab):
         patiently(client.produce, "alone", 0, batch())
         try:
             leader.cut()
-            until(lambda: refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER", "the leader counts as gone")
+            until(lambda: all(refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER" for _ in range(SETTLING_REQUESTS)),
+                  "the leader counts as gone")
             end = time.monotonic() + ATTEMPTS_S
             while time.monotonic() < end:
                 error = refusal(client.produce, "alone", 0, batch())
