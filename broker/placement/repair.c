@@ -107,6 +107,17 @@ static bool may_shrink(const struct layout *l, const struct layout_partition *p)
            (l->members & ~p->holders) == 0 && (l->members & l->up) != 0;
 }
 
+/* A lost node may return, so the cluster counts as smaller only once an operator drains or removes that node too. */
+static bool awaits_lost_node(const struct layout *l)
+{
+    for (const struct planner_node *n = l->in->nodes; n < l->in->nodes + l->in->node_count; n++) {
+        if (n->state == PLANNER_NODE_LOST && !n->leaving && !n->cordoned) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void repair_partition(struct layout *l, struct layout_partition *p)
 {
     const struct cause count = {PLANNER_REASON_REPLICA_COUNT, NO_NODE};
@@ -125,7 +136,7 @@ static void repair_partition(struct layout *l, struct layout_partition *p)
             node_in(l->lost, n) ? PLANNER_REASON_NODE_LOST : PLANNER_REASON_NODE_LEAVING, n};
 
         rest &= ~node_bit(n);
-        if (node_in(l->leaving, n) && may_shrink(l, p)) {
+        if (node_in(l->leaving, n) && may_shrink(l, p) && !awaits_lost_node(l)) {
             layout_move(l, p, n, NO_NODE, why);
         } else {
             place(l, p, why);

@@ -301,6 +301,19 @@ TEST(each_obstacle_to_a_repair_is_named)
     CHECK_EQ(plan(w).moves[0].replica_count, 2);
 }
 
+TEST(a_drain_does_not_shrink_an_internal_topic_while_another_node_is_lost)
+{
+    struct world *w = world_new(arena, 4, 3, 1000 * MIB);
+
+    (void)add_topic(w, 1, 3, 3, MIB);
+    w->topics[0].may_shrink = true;
+    w->nodes[0].leaving = true;
+    w->nodes[3].state = PLANNER_NODE_LOST;
+    check_refused(w, PLANNER_TOO_FEW_NODES, 1);
+    w->nodes[3].leaving = true;
+    CHECK_EQ(plan(w).moves[0].replica_count, 2);
+}
+
 TEST(a_drain_waits_for_its_rack_but_a_lost_replica_is_rebuilt_anywhere)
 {
     struct world *w = world_new(arena, 6, 3, 1000 * MIB);
