@@ -92,7 +92,7 @@ def small_groups(node):
     request, depth = api("offset_commit"), 500
     body = request.request.write({"group_id": "#" * 36, "topics": [{"name": "ordinary", "partitions": [{"partition_index": 0}]}]}, 2)
     with Client(node.at) as client:
-        for _ in range(node.limit_bytes // 2000 // depth):
+        for _ in range(node.limit_bytes // 1800 // depth):
             for _ in range(depth):
                 client.send_bytes(request, 2, body.replace(b"#" * 36, b"%036d" % next(SERIAL)))
             last = [client.receive(request, 2) for _ in range(depth)][-1]
