@@ -79,11 +79,12 @@ bool refused_before(const struct refused *r, const struct batch_header *header)
            is_after(header->base_sequence, one->sequence);
 }
 
-bool refused_in_earlier_epoch(const struct refused *r, const struct batch_header *header)
+bool refused_in_earlier_epoch(const struct refused *r, const struct batch_header *header,
+                              int64_t since_ms)
 {
     const struct refused_batch *one = find(r, header->producer_id);
 
-    return one != NULL && one->first_epoch < header->producer_epoch;
+    return one != NULL && one->first_epoch < header->producer_epoch && one->time_ms >= since_ms;
 }
 
 void refused_remove(struct refused *r, int64_t producer_id)

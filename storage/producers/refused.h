@@ -23,8 +23,9 @@ struct refused {
 void refused_add(struct refused *r, const struct batch_header *header, int64_t now_ms);
 /* True if an earlier batch of the same producer and epoch was refused. */
 bool refused_before(const struct refused *r, const struct batch_header *header);
-/* True if the producer has raised its epoch since its first refusal. */
-bool refused_in_earlier_epoch(const struct refused *r, const struct batch_header *header);
+/* True if the producer has raised its epoch since its first refusal, and was last refused at or after since_ms. */
+bool refused_in_earlier_epoch(const struct refused *r, const struct batch_header *header,
+                              int64_t since_ms);
 void refused_remove(struct refused *r, int64_t producer_id);
 /* Removes entries that were added before `before_ms`. */
 void refused_expire(struct refused *r, int64_t before_ms);

@@ -10,7 +10,6 @@
 
 enum {
     AHEAD_MS_MAX = 60 * 60 * 1000, /* the default of message.timestamp.after.max.ms */
-    DELIVERY_MS = 5 * 60 * 1000,   /* the longest default delivery timeout of the common clients */
 };
 
 /* The offset up to which the checkpoint describes the log. A truncation below the checkpoint's start came before the checkpoint. */
@@ -55,14 +54,14 @@ static enum err scan_deleted(struct opening *o, const struct segment_name *name,
 static void forget_below(struct opening *o, int64_t offset, int64_t created_ms)
 {
     producers_clear(o->log->producers);
-    producers_lose(
-        o->log->producers,
-        (struct forgotten){.end = offset,
-                           .id_max = UNKNOWN_LOSS_ID_MAX,
-                           .timestamp_max = MIN(created_ms + AHEAD_MS_MAX, o->now_ms - DELIVERY_MS),
-                           .append_ms = created_ms,
-                           .has_copies = true},
-        o->now_ms);
+    producers_lose(o->log->producers,
+                   (struct forgotten){.end = offset,
+                                      .id_max = UNKNOWN_LOSS_ID_MAX,
+                                      .timestamp_max = MIN(created_ms + AHEAD_MS_MAX,
+                                                           o->now_ms - CLIENT_DELIVERY_MS),
+                                      .append_ms = created_ms,
+                                      .has_copies = true},
+                   o->now_ms);
     log_warn("the producers of deleted records are unknown; a retry by one of them is refused",
              "dir=%s below_offset=%" PRId64, o->dir, offset);
 }

@@ -85,25 +85,26 @@ def the_time_of_an_append_survives_kill_9():
 
 
 def a_corrupt_checkpoint_admits_no_retry_from_a_clock_that_is_ahead():
-    def first_batch(client):
-        return batch(producer_id=client.producer_id()[0], producer_epoch=0, sequence=0, first_time=int(time.time() + 1800) * 1000)
+    def first_batch(producer, epoch=0):
+        return batch(producer_id=producer, producer_epoch=epoch, sequence=0, first_time=int(time.time() + 1800) * 1000)
 
     with Node(*SETTINGS) as node:
         with Client(node.at) as client:
             client.create("t", 1)
-            retry = first_batch(client)
-            client.produce("t", 0, retry)
+            lost, _ = client.producer_id()
+            client.produce("t", 0, first_batch(lost))
             client.trim("t", 0)
-            [folder] = pathlib.Path(node.data).glob("data/topics/t/*/")
+            [folder] = until(lambda: list(pathlib.Path(node.data).glob("data/topics/t/*/")), "the log has a folder")
             until(lambda: all(int(path.name[:20]) > 0 for path in folder.glob("*.log")), "the segment is deleted")
             client.produce("t", 0, batch())
         node.stop()
         (folder / "checkpoint").write_bytes(bytes(100))
         node.start()
         with Client(node.at) as client:
-            patiently(client.produce, "t", 0, first_batch(client))
-            with contextlib.suppress(Refused):
-                client.produce("t", 0, retry)
+            patiently(client.produce, "t", 0, first_batch(client.producer_id()[0]))
+            for epoch in 0, 1, 1:  # when one record times out, librdkafka sends the others again with a new epoch
+                with contextlib.suppress(Refused):
+                    client.produce("t", 0, first_batch(lost, epoch))
             assert client.end_of("t", 0) == 3
 
 

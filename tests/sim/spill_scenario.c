@@ -387,7 +387,7 @@ SCENARIO(spilled_producers_survive_a_crash_between_a_trim_and_its_checkpoint, SI
     storage_host_free(s->host);
 }
 
-static void check_unknown_loss(struct producers *p)
+static void check_unknown_loss(struct producers *p, int64_t now_ms)
 {
     enum { NEW_ID = 1 << 20 };
     struct batch_header ahead = {.base_timestamp = INT64_MAX, .max_timestamp = INT64_MAX},
@@ -405,7 +405,10 @@ static void check_unknown_loss(struct producers *p)
                        producers_check(p, &ahead, &d) == PRODUCER_FORGOTTEN,
                    "a retry would be stored");
     ahead.producer_epoch++;
-    producers_refused(p, &ahead, 0);
+    producers_refused(p, &ahead, now_ms);
+    SCENARIO_CHECK(producers_check(p, &ahead, &d) == PRODUCER_FORGOTTEN,
+                   "a retry with a new epoch would be stored");
+    producers_refused(p, &ahead, now_ms + CLIENT_DELIVERY_MS);
     SCENARIO_CHECK(producers_check(p, &fresh, &d) == PRODUCER_APPEND &&
                        producers_check(p, &ahead, &d) == PRODUCER_APPEND,
                    "a new batch is refused");
@@ -425,7 +428,7 @@ SCENARIO(spilled_producers_of_a_corrupt_checkpoint_are_refused_until_they_expire
     SCENARIO_CHECK(visit_files(s, "/checkpoint", true) > 0, "there is no checkpoint");
     for (int life = 0; life < 2; life++) {
         restart(s);
-        check_unknown_loss(plog_producers(log_of(s)));
+        check_unknown_loss(plog_producers(log_of(s)), env_wall_ms(s->host->env));
     }
     struct producers *copy = export_at(s, plog_end(log_of(s)));
     const int64_t now_ms = env_wall_ms(s->host->env);
