@@ -34,6 +34,7 @@
 #include "broker/partition/traffic.h"
 #include "protocol/batch_copy_range.h"
 #include "storage/plog_producers.h"
+#include "storage/producers/retry_gap.h"
 #include "storage/store.h"
 
 enum {
@@ -54,7 +55,7 @@ static void append_back_home(struct partition_op *op)
     request_release(rq);
 }
 
-static void append_finish(struct append *a, enum kafka_error error)
+static void answer(struct append *a, enum kafka_error error)
 {
     a->error = error;
     a->disk_full = error == KAFKA_STORAGE_ERROR && a->op.at != NULL &&
@@ -69,6 +70,15 @@ static void append_finish(struct append *a, enum kafka_error error)
                           store_now(a->op.at->core->store).latest_ms);
     }
     partition_op_finish(&a->op);
+}
+
+static void append_finish(struct append *a, enum kafka_error error)
+{
+    if (error != KAFKA_NONE && kafka_error_info(error)->retriable && a->op.at != NULL) {
+        retry_gap_open(plog_producers(a->op.at->log), &a->header,
+                       store_now(a->op.at->core->store).latest_ms);
+    }
+    answer(a, error);
 }
 
 static void wait_in(struct list *list, struct append *a)
@@ -237,6 +247,11 @@ static bool is_next_in_sequence(struct append *a, struct partition *p)
         appended(a, p);
         return false;
     case PRODUCER_OUT_OF_ORDER:
+        if (retry_gap_precedes(plog_producers(p->log), &a->header,
+                               store_now(p->core->store).latest_ms)) {
+            answer(a, KAFKA_NOT_ENOUGH_REPLICAS);
+            return false;
+        }
         refuse(a, p, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
         return false;
     case PRODUCER_FORGOTTEN: /* retriable, because another leader may know, and the batch may be stored */

@@ -522,6 +522,7 @@ bool producers_truncate(struct producers *p, int64_t end)
 void producers_expire(struct producers *p, int64_t before_ms, int max)
 {
     refused_expire(&p->refused, before_ms);
+    refused_expire(&p->retried, before_ms);
     spill_expire(p, before_ms);
     list_for_each (&p->by_age, link) {
         struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
@@ -544,6 +545,7 @@ void producers_clear(struct producers *p)
     transactions_clear(p->transactions);
     p->aborted_files.len = 0;
     refused_clear(&p->refused);
+    refused_clear(&p->retried);
     producers_forget_sequences(p);
 }
 

@@ -38,6 +38,7 @@ struct producers {
     struct list by_age; /* producers, longest idle first */
     struct transactions *transactions;
     struct refused refused;
+    struct refused retried; /* see retry_gap.h */
     uint64_t seed;
 
     struct forgotten forgotten;

@@ -71,6 +71,17 @@ void refused_add(struct refused *r, const struct batch_header *header, int64_t n
     }
 }
 
+void refused_renew(struct refused *r, const struct batch_header *header, int64_t now_ms)
+{
+    const struct refused_batch *one = find(r, header->producer_id);
+    struct batch_header lowest = *header;
+
+    if (one != NULL && refused_before(r, header)) {
+        lowest.base_sequence = one->sequence;
+    }
+    refused_add(r, &lowest, now_ms);
+}
+
 bool refused_before(const struct refused *r, const struct batch_header *header)
 {
     const struct refused_batch *one = find(r, header->producer_id);

@@ -21,6 +21,8 @@ struct refused {
 
 /* Records that this batch was refused at `now_ms`, and that its producer will retry it. */
 void refused_add(struct refused *r, const struct batch_header *header, int64_t now_ms);
+/* Like refused_add(), but the entry of an earlier batch also gets this time. */
+void refused_renew(struct refused *r, const struct batch_header *header, int64_t now_ms);
 /* True if an earlier batch of the same producer and epoch was refused. */
 bool refused_before(const struct refused *r, const struct batch_header *header);
 /* True if the producer has raised its epoch since its first refusal, and was last refused at or after since_ms. */

@@ -77,7 +77,7 @@ def a_refused_first_batch_of_an_idempotent_producer_is_not_overtaken(cluster):
             found = [refused(client.produce, "idempotent", 0, batch(sequence=sequence, **who)) for sequence in (1, 0, 1)]
         finally:
             follower.start()
-    assert found == ["OUT_OF_ORDER_SEQUENCE_NUMBER", "NONE", "NONE"], found
+    assert found == ["NOT_ENOUGH_REPLICAS", "NONE", "NONE"], found
 
 
 def a_transaction_of_version_2_starts_at_sequence_0(client):

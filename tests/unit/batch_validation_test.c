@@ -267,7 +267,7 @@ TEST(without_a_controller_an_unknown_id_is_retried_and_not_overtaken)
     CHECK_EQ(result_of(&t, first).error_code, KAFKA_NOT_ENOUGH_REPLICAS);
     check_contains(result_of(&t, first).error_message, "controller");
     CHECK_EQ(result_of(&t, second).error_code, KAFKA_NOT_ENOUGH_REPLICAS);
-    CHECK_EQ(produce(&t, node, WITH_ID("\1", "\2b"), 1), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    CHECK_EQ(produce(&t, node, WITH_ID("\1", "\2b"), 1), KAFKA_NOT_ENOUGH_REPLICAS);
     CHECK_EQ(produce(&t, node, WITH_ID("\1", "\4a"), NO_PRODUCER), KAFKA_INVALID_RECORD);
     sim_net_heal_all(t.sim);
     sim_run_for(t.sim, 20 * (uint64_t)SECOND_US);

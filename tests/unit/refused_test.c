@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "storage/producers/producers.h"
 #include "storage/producers/refused.h"
+#include "storage/producers/retry_gap.h"
 #include "tests/harness/test.h"
 
 static struct batch_header sent(int64_t id, int16_t epoch, int32_t sequence)
@@ -68,5 +69,24 @@ TEST(refused_batches_wrap_around_expire_and_are_bounded)
     refuse(p, sent(1, 0, 0));
     CHECK_EQ(mem_fail_nth(0), 0);
     CHECK(is_accepted(p, sent(1, 0, 1)));
+    producers_free(p);
+}
+
+TEST(a_gap_waits_for_a_retry_only_soon_after_an_error)
+{
+    const struct batch_header stored = sent(7, 0, 0), failed = sent(7, 0, 1), next = sent(7, 0, 2),
+                              last = sent(7, 0, 3), other = sent(8, 0, 2);
+    struct producers *p;
+
+    CHECK_OK(producers_new(1, &p));
+    CHECK_OK(producers_add(p, &stored, 0));
+    CHECK(!retry_gap_precedes(p, &next, 0));
+    retry_gap_open(p, &failed, 1000);
+    CHECK(retry_gap_precedes(p, &next, 2000));
+    CHECK(!retry_gap_precedes(p, &failed, 2000) && !retry_gap_precedes(p, &other, 2000));
+    retry_gap_open(p, &next, 20000);
+    CHECK(retry_gap_precedes(p, &next, 50000));
+    CHECK(!retry_gap_precedes(p, &last, 50001));
+    retry_gap_open(p, &failed, 60000);
     producers_free(p);
 }
