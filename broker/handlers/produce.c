@@ -338,19 +338,32 @@ static void submit(struct produce_part *part, const struct batch_verdict *v)
     append_submit(part->all->rq, &part->append);
 }
 
+/* A batch that will be retried goes to its partition to be refused there, so that the producer's next one cannot overtake it. */
+static void submit_for_retry(struct produce_part *part, const char *why)
+{
+    struct batch_verdict v = {.batch = part->in->records, .log_append_time_ms = -1};
+
+    if (batch_header_read(v.batch, &v.header) != OK) {
+        v.error = KAFKA_CORRUPT_MESSAGE;
+    }
+    part->retry = why;
+    submit(part, &v);
+}
+
+static void submit_without_memory(struct produce_part *part)
+{
+    submit_for_retry(part, "The broker has no memory to check the batch. Retry the request.");
+}
+
 static void validated(struct batch_validation *v)
 {
     struct produce_part *part = v->context;
 
-    /* A batch that will be retried goes to its partition to be refused there, so that the producer's next one cannot overtake it. */
-    part->retry = v->retry;
     if (v->retry != NULL) {
-        v->verdict = (struct batch_verdict){.batch = v->records, .log_append_time_ms = -1};
-        if (batch_header_read(v->records, &v->verdict.header) != OK) {
-            v->verdict.error = KAFKA_CORRUPT_MESSAGE;
-        }
+        submit_for_retry(part, v->retry);
+    } else {
+        submit(part, &v->verdict);
     }
-    submit(part, &v->verdict);
     if (part->all->is_late && part->submitted && !part->append.answered) {
         append_cancel(&part->append);
     }
@@ -363,7 +376,7 @@ static void validate_schemas(struct produce_part *part)
     struct batch_validation *v = ARENA_NEW(rq->arena, struct batch_validation);
 
     if (v == NULL) {
-        part->out->error_code = KAFKA_REQUEST_TIMED_OUT;
+        submit_without_memory(part);
         return;
     }
     v->rq = rq;
@@ -397,7 +410,7 @@ static void begin_part(struct produce_part *part)
     } else if (e == OK && judge(part, &v) == OK) {
         submit(part, &v);
     } else {
-        part->out->error_code = KAFKA_REQUEST_TIMED_OUT; /* no memory: try again later */
+        submit_without_memory(part);
     }
 }
 

@@ -62,7 +62,12 @@ void refused_add(struct refused *r, const struct batch_header *header, int64_t n
         first_epoch = one->first_epoch;
         remove_entry(r, one);
     }
-    if (make_room(r)) {
+    if (r->count == REFUSED_MAX) {
+        r->dropped_ms = now_ms;
+    }
+    if (!make_room(r)) {
+        r->dropped_ms = now_ms;
+    } else {
         r->at[r->count++] = (struct refused_batch){.producer_id = header->producer_id,
                                                    .time_ms = now_ms,
                                                    .sequence = header->base_sequence,
@@ -117,5 +122,5 @@ void refused_expire(struct refused *r, int64_t before_ms)
 void refused_clear(struct refused *r)
 {
     mem_free(r->at);
-    *r = (struct refused){0};
+    *r = (struct refused){.dropped_ms = r->dropped_ms};
 }

@@ -15,6 +15,7 @@
 enum { REFUSED_MAX = 1024 };
 
 struct refused {
+    int64_t dropped_ms;       /* when an entry last found no room, or displaced another; 0: never */
     struct refused_batch *at; /* oldest first */
     uint16_t count, capacity;
 };

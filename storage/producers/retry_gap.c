@@ -21,5 +21,6 @@ void retry_gap_open(struct producers *p, const struct batch_header *header, int6
 bool retry_gap_precedes(struct producers *p, const struct batch_header *header, int64_t now_ms)
 {
     refused_expire(&p->retried, now_ms - IN_FLIGHT_MS);
-    return refused_before(&p->retried, header);
+    return refused_before(&p->retried, header) ||
+           p->retried.dropped_ms > MAX(now_ms - IN_FLIGHT_MS, INT64_C(0));
 }

@@ -3,7 +3,8 @@
  * WHY      After a batch gets a retriable error, the batches in flight behind it are out of order. If librdkafka is told that, it raises
  *          its epoch and sends all unacknowledged batches of all partitions again. Those that were stored are then stored twice.
  *          So such a gap gets a retriable error too. A transactional producer aborts instead, and needs no protection.
- * LIFE     In memory only, for up to REFUSED_MAX producers. A gap is real again 30 seconds after the error, in case no retry comes.
+ * LIFE     In memory only. A gap is real again 30 seconds after the error, in case no retry comes. If more than REFUSED_MAX producers
+ *          get errors, or memory is exhausted, the gaps of all producers are retriable for that time.
  * OWNER    The log's core.
  */
 #pragma once

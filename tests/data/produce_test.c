@@ -567,3 +567,38 @@ TEST(a_produce_survives_every_failed_allocation)
     CHECK(appended > 0);
     rig_end(rig);
 }
+
+TEST(a_batch_that_finds_no_memory_is_not_overtaken)
+{
+    struct rig *rig = rig_new(arena, 2);
+    int refusals = 0;
+    bool failed = true;
+
+    rig_topic(rig, "t", 2, &(struct rig_topic_options){.compression = CODEC_ZSTD});
+    for (int64_t nth = 1; failed; nth++) {
+        struct rig_batch b = {.records = 1, .producer_id = nth};
+        struct produce_request *in = rig_produce_one(rig, "t", 1, -1, rig_batch(rig, b));
+
+        CHECK(nth < 1000);
+        compression_free(rig->cores[0].compression);
+        rig->cores[0].compression = NULL;
+        rig->fail_nth = (uint64_t)nth;
+        struct served *first = rig_produce(rig, 0, 9, in);
+        failed = mem_fail_nth(0) == 0;
+        rig->fail_nth = 0;
+        b.base_sequence = 1;
+        struct served *second =
+            rig_produce(rig, 0, 9, rig_produce_one(rig, "t", 1, -1, rig_batch(rig, b)));
+        rig_run(rig);
+        fake_plog_sync(rig_log(rig, "t", 1));
+        rig_run(rig);
+        if (!first->arena.exhausted && served_produced(first)->error_code != KAFKA_NONE) {
+            CHECK_EQ(served_produced(second)->error_code, KAFKA_NOT_ENOUGH_REPLICAS);
+            refusals++;
+        }
+        served_end(first);
+        served_end(second);
+    }
+    CHECK(refusals > 0);
+    rig_end(rig);
+}

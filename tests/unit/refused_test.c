@@ -90,3 +90,21 @@ TEST(a_gap_waits_for_a_retry_only_soon_after_an_error)
     retry_gap_open(p, &failed, 60000);
     producers_free(p);
 }
+
+TEST(every_gap_waits_for_a_retry_while_an_error_may_be_missing_from_the_table)
+{
+    const struct batch_header first = sent(0, 0, 1), next = sent(0, 0, 2);
+    struct producers *p;
+
+    CHECK_OK(producers_new(1, &p));
+    (void)mem_fail_nth(1);
+    retry_gap_open(p, &first, 1000);
+    CHECK(retry_gap_precedes(p, &next, 2000) && !retry_gap_precedes(p, &next, 40000));
+    for (int64_t id = 0; id <= REFUSED_MAX; id++) {
+        const struct batch_header failed = sent(id, 0, 1);
+
+        retry_gap_open(p, &failed, 50000);
+    }
+    CHECK(retry_gap_precedes(p, &next, 60000) && !retry_gap_precedes(p, &next, 90000));
+    producers_free(p);
+}
