@@ -9,7 +9,15 @@ import sys
 from ask import Client
 from cluster import Cluster
 from health import finding, is_healthy
-from memory_flood import FLOOD, MIB, TIMES, flood_tests, has_cgroups, memory_cgroup, peak_bytes
+from memory_flood import (
+    FLOOD,
+    MIB,
+    TIMES,
+    flood_tests,
+    has_cgroups,
+    memory_cgroup,
+    peak_bytes,
+)
 from node import RELEASE, Tests, free_port, until
 from registry import Registry
 from tls_node import AUTHORIZER
