@@ -76,9 +76,25 @@ def small_disk():
         os.rmdir(folder)
 
 
+def node_on(folder, *settings):
+    port = free_port()
+    node = Node(f"weir.metrics.listener=127.0.0.1:{port}", f"log.dirs={folder}/data", *settings)
+    node.metrics_port = port
+    return node
+
+
+def wait_for_space(node):
+    """Files are deleted in the background, and each core recovers on its own. A node that is stopped before that exits with an error."""
+    def has_space():
+        told = numbers(node)
+        return told["weir_disk_full", ""] == 0 and told["weir_disk_free_bytes", ""] > told["weir_disk_size_bytes", ""] / 10
+
+    until(has_space, "all cores to have free space")
+
+
 def a_full_disk_can_be_emptied(cores):
     acked = {}
-    with small_disk() as folder, Node(f"weir.cores={cores}", f"log.dirs={folder}/data") as node:
+    with small_disk() as folder, node_on(folder, f"weir.cores={cores}") as node:
         with Client(node.at) as client:
             for topic in ("old", "kept"):
                 client.create(topic, PARTITIONS)
@@ -97,6 +113,7 @@ def a_full_disk_can_be_emptied(cores):
             until_served(client.produce, "kept", 0, batch(records=record(value=b"afterwards")))
             acked = {place: values for place, values in acked.items() if place[0] == "kept"}
             check(client, acked)
+        wait_for_space(node)
         node.stop()
         node.start()
         with Client(node.at) as client:
@@ -118,7 +135,7 @@ def each_way_to_make_room_works(cores):
     def by_deletion(client):
         client.delete("old")
 
-    with small_disk() as folder, Node(f"weir.cores={cores}", f"log.dirs={folder}/data") as node, Client(node.at) as client:
+    with small_disk() as folder, node_on(folder, f"weir.cores={cores}") as node, Client(node.at) as client:
         for topic in ("old", "kept"):
             client.create(topic, PARTITIONS, {"segment.bytes": "1048576"})
         for way in by_request, by_retention, by_size, by_deletion:
@@ -132,6 +149,7 @@ def each_way_to_make_room_works(cores):
             check(client, {place: values for place, values in acked.items() if place[0] == "kept"})
             for partition in range(PARTITIONS):
                 until_served(client.trim, "kept", partition)
+        wait_for_space(node)
 
 
 def the_metrics_show_a_full_disk():
@@ -139,16 +157,14 @@ def the_metrics_show_a_full_disk():
         told = numbers(node)
         return told["weir_disk_full", ""], told["weir_disk_free_bytes", ""] / told["weir_disk_size_bytes", ""] < 0.1
 
-    port = free_port()
-    with small_disk() as folder, Node(f"weir.metrics.listener=127.0.0.1:{port}", f"log.dirs={folder}/data") as node, Client(node.at) as client:
-        node.metrics_port = port
+    with small_disk() as folder, node_on(folder) as node, Client(node.at) as client:
         for topic in ("old", "kept"):
             client.create(topic, PARTITIONS)
         assert disk() == (0, False), disk()
         fill(client, {})
         until(lambda: disk()[0] == 1, "the disk to show as full")
         until_served(client.delete, "old")
-        until(lambda: disk() == (0, False), "the disk to show free space")
+        wait_for_space(node)
 
 
 def main():
