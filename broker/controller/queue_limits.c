@@ -10,7 +10,13 @@
 #include "broker/image/sqs_catalog.h"
 #include "broker/security/expiry_rights.h"
 
-#define DELETE_FINISHED BYTES("weir.queue.delete.finished")
+static const struct {
+    enum config_key wanted_by;
+    enum topic_config_key key;
+} new_queue_defaults[] = {
+    {CONFIG_WEIR_NEW_QUEUES_DEDUP_TRANSACTIONS, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_TRANSACTIONS},
+    {CONFIG_WEIR_NEW_QUEUES_DELETE_FINISHED, TOPIC_CONFIG_WEIR_QUEUE_DELETE_FINISHED},
+};
 
 static const enum topic_config_key keys[] = {
     TOPIC_CONFIG_WEIR_QUEUE_DELETE_FINISHED, TOPIC_CONFIG_WEIR_QUEUE_DEPTH_MAX_BYTES,
@@ -39,11 +45,16 @@ bool queue_setting_is_available(const struct image *image, enum topic_config_key
             return image_allows(image, FEATURE_LEVEL_7);
         }
     }
-    return true;
+    return key != TOPIC_CONFIG_WEIR_QUEUE_DEDUP_TRANSACTIONS ||
+           image_allows(image, FEATURE_LEVEL_8);
 }
 
 struct bytes queue_limits_check(const struct image *image, struct own_configs next)
 {
+    if (own_config(next, BYTES("weir.queue.dedup.transactions")).at != NULL &&
+        !queue_setting_is_available(image, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_TRANSACTIONS)) {
+        return BYTES("weir.queue.dedup.transactions is not available yet: " FEATURE_LEVEL_ADVICE);
+    }
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
         const struct config_info *info = topic_config_info(keys[i]);
         const struct bytes value = own_config(next, bytes_of(info->name));
@@ -156,7 +167,8 @@ void queue_limits_plan(struct topic_plan *plan, const struct metadata *m,
         .arena = arena,
         .type = RESOURCE_TOPIC,
         .name = plan->topic.name,
-        .at = ARENA_ARRAY(arena, struct image_config, own.len + 1 + QUEUE_HIDDEN_SETTINGS),
+        .at = ARENA_ARRAY(arena, struct image_config,
+                          own.len + (int32_t)COUNT_OF(new_queue_defaults) + QUEUE_HIDDEN_SETTINGS),
         .count = own.len};
     const struct config_view view = config_view_of(c.config, c.image);
     enum config_level from;
@@ -166,10 +178,14 @@ void queue_limits_plan(struct topic_plan *plan, const struct metadata *m,
         return;
     }
     memcpy(c.at, own.at, (size_t)own.len * sizeof(*c.at));
-    if (is_queue(own) && own_config(own, DELETE_FINISHED).at == NULL &&
-        image_allows(c.image, FEATURE_LEVEL_7) &&
-        is_text(config_view_text(&view, CONFIG_WEIR_NEW_QUEUES_DELETE_FINISHED, &from), "true")) {
-        put(&c, DELETE_FINISHED, BYTES("true"));
+    for (size_t i = 0; is_queue(own) && i < COUNT_OF(new_queue_defaults); i++) {
+        const struct bytes name = bytes_of(topic_config_info(new_queue_defaults[i].key)->name);
+
+        if (own_config(own, name).at == NULL &&
+            queue_setting_is_available(c.image, new_queue_defaults[i].key) &&
+            is_text(config_view_text(&view, new_queue_defaults[i].wanted_by, &from), "true")) {
+            put(&c, name, BYTES("true"));
+        }
     }
     put(&c, RESTORE_PAUSES_SETTING, BYTES_NULL);
     plan->error = queue_limits_stamp(&c);

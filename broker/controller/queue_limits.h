@@ -31,7 +31,7 @@ struct queue_change {
 
 /* Validates the expiry, and renews or removes the stamp. The caller becomes the owner of a topic that expires. */
 enum kafka_error queue_limits_stamp(struct queue_change *c);
-/* Completes the plan of a topic that a client creates, with weir.new.queues.delete.finished and the stamp. It may refuse the plan.
+/* Completes the plan of a topic that a client creates, with the weir.new.queues.* defaults and the stamp. It may refuse the plan.
  * Mirrors and restored topics keep the settings of their originals instead. */
 void queue_limits_plan(struct topic_plan *plan, const struct metadata *m,
                        const struct caller *caller, struct arena *arena);

@@ -34,6 +34,7 @@ struct topic_settings {
     struct queue_settings {
         bool enabled;            /* weir.queue */
         bool keeps_dedup_window; /* at dedup_max ids, refuse records instead of forgetting ids */
+        bool dedups_transactions;
         bool takes_dead_letters; /* errors.deadletterqueue.group.enable */
         int32_t dedup_max;
         int64_t dedup_ms, delay_max_ms;

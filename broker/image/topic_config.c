@@ -203,6 +203,7 @@ static struct queue_settings resolve_queue(struct resolver *r)
         .enabled = enabled,
         .dedup_max = (int32_t)resolve_i64(r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_MAX),
         .dedup_ms = resolve_i64(r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_MS),
+        .dedups_transactions = resolve_bool(r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_TRANSACTIONS),
         .delay_max_ms = resolve_i64(r, TOPIC_CONFIG_WEIR_QUEUE_DELAY_MAX_MS),
         .depth_max = resolve_i64(r, TOPIC_CONFIG_WEIR_QUEUE_DEPTH_MAX),
         .depth_bytes_max = resolve_i64(r, TOPIC_CONFIG_WEIR_QUEUE_DEPTH_MAX_BYTES),

@@ -93,7 +93,9 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
     if (key == TOPIC_CONFIG_KEY_COUNT) {
         why = BYTES("Weir has no such setting.");
     } else if (!queue_setting_is_available(c->image, key)) {
-        why = BYTES("it needs feature level 7.");
+        why = key == TOPIC_CONFIG_WEIR_QUEUE_DEDUP_TRANSACTIONS
+                  ? BYTES("it needs feature level 8.")
+                  : BYTES("it needs feature level 7.");
     } else if (setting_is_local(from->name)) {
         why = BYTES("each cluster has its own value.");
         is_override &= s->step.context->is_dry_run;

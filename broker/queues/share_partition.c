@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "broker/partition/remote_log.h"
+#include "broker/queues/bands/band_outcomes.h"
 #include "broker/queues/limits/depth_scan.h"
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_fair.h"
@@ -185,8 +186,9 @@ void share_partition_read_clock(struct share_partition *sp)
 
 int64_t share_partition_end(const struct share_partition *sp)
 {
-    return sp->settings.read_committed ? partition_last_stable(sp->partition)
-                                       : partition_high_watermark(sp->partition);
+    return sp->settings.read_committed || band_outcomes_are_needed(sp->partition)
+               ? partition_last_stable(sp->partition)
+               : partition_high_watermark(sp->partition);
 }
 
 bool share_partition_is_started(const struct share_partition *sp)

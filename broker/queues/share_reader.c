@@ -146,18 +146,6 @@ enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *nex
     return *next > offset ? ERR_NOT_FOUND : OK;
 }
 
-static bool is_among(const struct buf *aborted, const struct batch_header *h)
-{
-    for (size_t i = aborted_find(aborted, h->base_offset); i < aborted_count(aborted); i++) {
-        struct aborted_transaction a = aborted_at(aborted, i);
-
-        if (a.producer_id == h->producer_id) {
-            return a.first_offset <= h->base_offset;
-        }
-    }
-    return false;
-}
-
 enum err share_reader_is_deliverable(const struct share_reader *r, bool read_committed, bool *out)
 {
     const struct batch_header *h = &r->batch.header;
@@ -166,7 +154,7 @@ enum err share_reader_is_deliverable(const struct share_reader *r, bool read_com
     if (!*out || !read_committed || !batch_is_transactional(h)) {
         return OK;
     }
-    *out = !is_among(&r->source.aborted, h);
+    *out = !aborted_has(&r->source.aborted, h->producer_id, h->base_offset);
     return OK;
 }
 

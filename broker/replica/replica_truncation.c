@@ -47,6 +47,17 @@ static void finish(struct replica *r)
     r->truncation_hooks->done(r->context);
 }
 
+bool replica_may_reopen_transactions(const struct replica *r, int64_t safe_generation)
+{
+    const struct mirror_entry entry = plog_mirror(r->log, NULL);
+
+    if (r->group != NULL && plog_bound_last(r->log).term < (int32_t)r->group->truncation.term) {
+        return true; /* the mirror entry of the truncation may not have arrived yet */
+    }
+    return entry.mode == MIRROR_LOG_COPYING && entry.offset >= plog_end(r->log) &&
+           entry.generation != safe_generation;
+}
+
 /* ---- the replica that starts the truncation ---- */
 
 /* The replica that begins the truncation is the only one whose log is certain to be complete. So it keeps all records if it cannot

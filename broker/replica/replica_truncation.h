@@ -48,3 +48,6 @@ bool replica_may_have_missed_truncation(const struct replica *r, int32_t takeove
 void replica_truncation_free(struct replica *r);
 /* On the leader of a truncated mirror: plog_reopen_transaction() for all replicas. Fails like replica_append_mirror(). */
 enum err replica_reopen_transaction(struct replica *r, int64_t producer_id, int64_t first_offset);
+/* True if this mirror may have been truncated and has copied nothing since. A transaction that looks committed may then still be aborted.
+ * The caller knows that `safe_generation` reopens nothing, or passes -1. */
+bool replica_may_reopen_transactions(const struct replica *r, int64_t safe_generation);

@@ -22,3 +22,15 @@ size_t aborted_find(const struct buf *list, int64_t offset)
 {
     return LOWER_BOUND(i, aborted_count(list), aborted_at(list, i).last_offset < offset);
 }
+
+bool aborted_has(const struct buf *list, int64_t producer_id, int64_t offset)
+{
+    for (size_t i = aborted_find(list, offset); i < aborted_count(list); i++) {
+        const struct aborted_transaction a = aborted_at(list, i);
+
+        if (a.producer_id == producer_id) {
+            return a.first_offset <= offset;
+        }
+    }
+    return false;
+}

@@ -16,3 +16,5 @@ size_t aborted_count(const struct buf *list);
 struct aborted_transaction aborted_at(const struct buf *list, size_t i);
 /* The index of the first transaction whose marker is at or after this offset; aborted_count() if there is none. */
 size_t aborted_find(const struct buf *list, int64_t offset);
+/* True if the producer's record at this offset belongs to one of the transactions. */
+bool aborted_has(const struct buf *list, int64_t producer_id, int64_t offset);

@@ -42,9 +42,9 @@ class Producer:
         error = answer["results_by_topic_v3_and_below"][0]["results_by_partition"][0]["partition_error_code"]
         accept({"error_code": error}, "AddPartitionsToTxn")
 
-    def write(self, topic, partition, value):
+    def write(self, topic, partition, value, headers=()):
         sequence = self.sequence.get((topic, partition), 0)
-        data = batch(records=record(value=value), attributes=16, producer_id=self.id, producer_epoch=self.epoch,
+        data = batch(records=record(value=value, headers=headers), attributes=16, producer_id=self.id, producer_epoch=self.epoch,
                      sequence=sequence)
         answer = self.client.call("produce", 9, transactional_id=self.name, acks=-1, timeout_ms=60000, topic_data=[{
             "name": topic, "partition_data": [{"index": partition, "records": data}]}])
@@ -78,9 +78,9 @@ class NewProducer(Producer):
     def send(self, topic, partition, value):
         repeat(self.write, topic, partition, value)
 
-    def write(self, topic, partition, value):
+    def write(self, topic, partition, value, headers=()):
         sequence = self.sequence.get((topic, partition), 0)
-        data = batch(records=record(value=value), attributes=16, producer_id=self.id, producer_epoch=self.epoch,
+        data = batch(records=record(value=value, headers=headers), attributes=16, producer_id=self.id, producer_epoch=self.epoch,
                      sequence=sequence)
         answer = self.client.call("produce", 12, transactional_id=self.name, acks=-1, timeout_ms=60000, topic_data=[{
             "name": topic, "partition_data": [{"index": partition, "records": data}]}])

@@ -9,6 +9,7 @@ enum {
     KEYS = 5,
     PRIORITIES = 3,
     ABORTED_ONE_IN = 5,
+    ID_DISTANCE_MAX = 8,
     DELAYED_ONE_IN = 4,
     DELAY_MS_MAX = 6000,
     CLOCK_SLACK_US = 20 * 1000, /* clocks drift, and brokers count in milliseconds */
@@ -34,7 +35,8 @@ static struct job draw_job(const struct queue_ledger *l, struct sim_random *r, b
                     .key = (int32_t)sim_random_below(r, KEYS),
                     .offset = -1};
 
-    if (is_first || j.kind == JOB_DUPLICATE) { /* in order, and not in a transaction */
+    if (is_first || (j.kind == JOB_DUPLICATE && (l->features & QUEUE_TRANSACTION_IDS) == 0)) {
+        /* in order, and not in a transaction */
         j.key -= j.key % l->producer_count;
     }
     j.producer = j.key % l->producer_count;
@@ -50,6 +52,25 @@ static struct job draw_job(const struct queue_ledger *l, struct sim_random *r, b
     return j;
 }
 
+/* Only the jobs of one producer have a known order. An aborted job takes the id of a nearby job of any producer. */
+static void draw_transaction_id(const struct queue_ledger *l, struct job *jobs, int32_t n)
+{
+    const int32_t distance = (int32_t)sim_random_range(sim_random(l->sim), 1, ID_DISTANCE_MAX);
+    struct job *j = &jobs[n];
+
+    if (j->is_aborted) {
+        j->id = n + distance;
+    } else if (j->kind == JOB_DUPLICATE) {
+        int32_t first = n - distance;
+
+        while (first >= 0 && (jobs[first].producer != j->producer || jobs[first].is_aborted)) {
+            first--;
+        }
+        j->id = first < 0 ? n : jobs[first].id;
+        j->kind = first < 0 ? JOB_GOOD : JOB_DUPLICATE;
+    }
+}
+
 void queue_ledger_fill(struct queue_ledger *l)
 {
     struct sim_random *r = sim_random(l->sim);
@@ -57,6 +78,10 @@ void queue_ledger_fill(struct queue_ledger *l)
     for (int p = 0; p < QUEUE_PARTITIONS; p++) {
         for (int n = 0; n < l->job_count; n++) {
             l->jobs[p][n] = draw_job(l, r, n == 0);
+            l->jobs[p][n].id = l->jobs[p][n].kind == JOB_DUPLICATE ? 0 : n;
+            if ((l->features & QUEUE_TRANSACTION_IDS) != 0) {
+                draw_transaction_id(l, l->jobs[p], n);
+            }
         }
     }
 }
@@ -64,7 +89,7 @@ void queue_ledger_fill(struct queue_ledger *l)
 static bool is_skipped(const struct queue_ledger *l, const struct job *j)
 {
     return j->kind == JOB_FILTERED || j->kind == JOB_DUPLICATE ||
-           (j->is_aborted && (l->features & QUEUE_READ_COMMITTED) != 0);
+           (j->is_aborted && (l->features & (QUEUE_READ_COMMITTED | QUEUE_TRANSACTION_IDS)) != 0);
 }
 
 static uint64_t expiry_us(const struct queue_ledger *l, const struct job *j)
@@ -132,7 +157,8 @@ void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d)
     queue_ledger_stored(l, d->partition, d->job, d->offset);
     if (is_skipped(l, j) || j->kind == JOB_EXPIRED) {
         wrong = "although it is filtered, a duplicate, aborted or expired";
-    } else if (j->is_uncommitted && (l->features & QUEUE_READ_COMMITTED) != 0) {
+    } else if (j->is_uncommitted &&
+               (l->features & (QUEUE_READ_COMMITTED | QUEUE_TRANSACTION_IDS)) != 0) {
         wrong = "before its transaction is committed";
     } else if (d->fetch_sent_us > expiry_us(l, j) + CLOCK_SLACK_US) {
         wrong = "after its time to live";

@@ -6,6 +6,7 @@
  *   - A job is not delivered by a fetch that was sent after its accept or reject was confirmed.
  *   - A job is not delivered before it is due, nor during the back-off of a confirmed release.
  *   - Filtered, duplicate, expired and (with read_committed) uncommitted jobs are never delivered, and none more often than the delivery limit.
+ *   - With QUEUE_TRANSACTION_IDS, that holds for every group and for duplicates in transactions. An aborted job hides no other job.
  *   - With key order, a job is delivered only after the earlier jobs of its key have ended.
  *   - In a world without faults, no job has two holders, and its delivery count rises by one.
  *   - A leader delivers nothing to a fetch that was sent while a later leader was serving.
@@ -39,8 +40,9 @@ enum queue_feature {
     QUEUE_IDS = 1 << 5,
     QUEUE_TRANSACTIONS = 1 << 6, /* the second producer uses transactions, and aborts some */
     QUEUE_READ_COMMITTED = 1 << 7,
-    QUEUE_DROPS = 1 << 8, /* the group has no dead-letter topic */
-    QUEUE_TRIMS = 1 << 9, /* records are deleted whether or not they are finished */
+    QUEUE_DROPS = 1 << 8,            /* the group has no dead-letter topic */
+    QUEUE_TRIMS = 1 << 9,            /* records are deleted whether or not they are finished */
+    QUEUE_TRANSACTION_IDS = 1 << 10, /* weir.queue.dedup.transactions; needs ids and transactions */
     QUEUE_HEADERS = QUEUE_DELAYS | QUEUE_PRIORITIES | QUEUE_EXPIRY | QUEUE_IDS,
 };
 
@@ -50,7 +52,7 @@ enum job_kind {
     JOB_POISON,  /* always released */
     JOB_INVALID, /* rejected */
     JOB_FILTERED,
-    JOB_DUPLICATE, /* has the id of job 0 */
+    JOB_DUPLICATE, /* has the id of an earlier job that is not aborted */
     JOB_EXPIRED,
 };
 
@@ -60,6 +62,7 @@ enum job_ack_type { JOB_ABANDON, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT };
 struct job {
     enum job_kind kind;
     int32_t key, priority, delay_ms;
+    int32_t id;             /* its weir-id */
     int32_t producer;       /* all jobs of a key have the same producer */
     bool is_aborted;        /* the job's transaction will be aborted */
     bool is_uncommitted;    /* the commit of the job's transaction was not requested yet */

@@ -57,8 +57,7 @@ static void add_job(struct queue_producer *p, struct batch_builder *b, int32_t n
     int32_t count = 1;
 
     if ((l->features & QUEUE_IDS) != 0) {
-        headers[count++] = (struct record_header){
-            BYTES("weir-id"), arena_format(a, "%d", j->kind == JOB_DUPLICATE ? 0 : n)};
+        headers[count++] = (struct record_header){BYTES("weir-id"), arena_format(a, "%d", j->id)};
     }
     if ((l->features & QUEUE_PRIORITIES) != 0) {
         headers[count++] =

@@ -21,7 +21,7 @@ enum {
 
 static const char *const broker_settings[] = {QUEUE_BROKER_SETTINGS, NULL};
 
-/* The caller may set the stage's ledger.is_calm and dead_replicas first. */
+/* The caller may set the stage's ledger.is_calm, ledger.features and dead_replicas first. */
 static void begin_with(struct queue_stage *q, struct scenario_run *run, int brokers,
                        const char *const *settings)
 {
@@ -34,11 +34,11 @@ static void begin_with(struct queue_stage *q, struct scenario_run *run, int brok
     q->replicas = brokers;
     q->pause_us_max = q->ledger.is_calm ? SECOND_US / 4 : 2 * SECOND_US;
     q->ledger.job_count = JOBS;
-    q->ledger.producer_count = 1;
+    q->ledger.producer_count = (q->ledger.features & QUEUE_TRANSACTIONS) != 0 ? 2 : 1;
     q->ledger.backoff_ms = (bits & 1) != 0 ? BACKOFF_MS : 0;
-    q->ledger.features = ((bits & 2) != 0 ? QUEUE_KEY_ORDER : 0) |
-                         ((bits & 4) != 0 ? QUEUE_FILTER : 0) |
-                         ((bits & 8) != 0 ? QUEUE_HEADERS : 0);
+    q->ledger.features |= ((bits & 2) != 0 ? QUEUE_KEY_ORDER : 0) |
+                          ((bits & 4) != 0 ? QUEUE_FILTER : 0) |
+                          ((bits & 8) != 0 ? QUEUE_HEADERS : 0);
     q->is_queue_topic = (q->ledger.features & QUEUE_HEADERS) != 0 || q->deletes_finished;
     q->stores_locks = bits % 3 == 2;
     q->is_fair = bits % 5 < 2;
@@ -163,6 +163,20 @@ SCENARIO(a_queue_loses_no_job_while_its_partitions_move, SIM_FEW_SEEDS)
     *q = (struct queue_stage){.ledger.is_calm = false};
     begin(q, run, 3);
     make_trouble(q, true);
+    finish(q);
+}
+
+SCENARIO(a_queue_deduplicates_transactions, SIM_FEW_SEEDS)
+{
+    struct queue_stage *q = ARENA_NEW(run->arena, struct queue_stage);
+    const int brokers = draw_brokers(run);
+
+    *q = (struct queue_stage){.deletes_finished = run->seed % 7 < 3,
+                              .ledger.features = QUEUE_IDS | QUEUE_TRANSACTIONS |
+                                                 QUEUE_TRANSACTION_IDS |
+                                                 (run->seed % 3 == 0 ? QUEUE_READ_COMMITTED : 0)};
+    begin(q, run, brokers);
+    make_trouble(q, brokers > 1 && run->seed % 2 == 0);
     finish(q);
 }
 

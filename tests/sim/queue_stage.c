@@ -52,6 +52,10 @@ static void create_topics(struct queue_stage *q)
         *more++ = "segment.ms";
         *more++ = "1000";
     }
+    if ((q->ledger.features & QUEUE_TRANSACTION_IDS) != 0) {
+        *more++ = "weir.queue.dedup.transactions";
+        *more++ = "true";
+    }
     if (q->limits_bytes) {
         *more++ = "weir.queue.depth.max.bytes";
         *more++ = text(q, (int64_t)q->depth_max * JOB_BYTES_MAX);

@@ -46,6 +46,7 @@ static const struct rule {
     {"weir.queue", CHANGED, "change which records expire", NULL},
     {"weir.queue.dedup.max", LOWERED, "repeat jobs", NULL},
     {"weir.queue.dedup.ms", CHANGED, "skip or repeat jobs", NULL},
+    {"weir.queue.dedup.transactions", CHANGED, "skip or repeat jobs", NULL},
     {"weir.queue.delete.finished", CHANGED, DELETES, "false"},
     {"weir.queue.depth.max", LOWERED_DEPTH, DROPS, NULL},
     {"weir.queue.depth.max.bytes", LOWERED_DEPTH, DROPS, NULL},

@@ -145,6 +145,10 @@ static int take_options(struct cli *c, struct config *config, const char *host)
         !config_is_set(config, CONFIG_WEIR_NEW_QUEUES_DELETE_FINISHED)) {
         exit = set(c, config, "weir.new.queues.delete.finished", BYTES("true"));
     }
+    if (exit == CLI_OK && host[0] != 0 &&
+        !config_is_set(config, CONFIG_WEIR_NEW_QUEUES_DEDUP_TRANSACTIONS)) {
+        exit = set(c, config, "weir.new.queues.dedup.transactions", BYTES("true"));
+    }
     if (exit == CLI_OK && host[0] != 0) {
         exit = offer_metrics(c, config);
     }

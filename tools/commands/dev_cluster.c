@@ -23,7 +23,7 @@ enum {
     FORMED_MS = 30 * 1000,
     LINE_BYTES = 1024,
     LOG_END_BYTES = 2000,
-    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 36,
+    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 38,
 };
 
 struct dev_node {
@@ -192,6 +192,7 @@ static void build_arguments(const struct dev_nodes *d, struct dev_node *n, int n
         add(&a, (const char *)arena_format(c->arena, "%.*s%c", BYTES_ARG(value), 0).at);
     }
     add_number(&a, "group.initial.rebalance.delay.ms", 0);
+    add_set(&a, BYTES("weir.new.queues.dedup.transactions=true"));
     add_set(&a, BYTES("weir.new.queues.delete.finished=true"));
     add_number(&a, "default.replication.factor", MIN(d->count, 3));
     add_number(&a, "weir.memory.limit.bytes",

@@ -12,7 +12,7 @@
 enum {
     BAND_BLOCK_RECORDS = 4096,
     BAND_COUNT = QUEUE_PRIORITY_MAX + 1,
-    BAND_NONE = 15, /* the band of a duplicate or a transaction marker */
+    BAND_NONE = 15, /* the band of a duplicate, an aborted record with an id, or a marker */
     BAND_BLOCK_HEAD_BYTES = 31,
     BAND_BLOCK_BYTES_MAX = BAND_BLOCK_HEAD_BYTES + BAND_BLOCK_RECORDS * 35,
 };

@@ -269,7 +269,7 @@ static void take_block(struct band_index *x)
         next_source(c, true);
         return;
     }
-    if (c->block.summary.end > MAX(band_index_indexable_end(p), plog_start(p->log))) {
+    if (c->block.summary.end > MAX(band_index_indexable_end(x), plog_start(p->log))) {
         return;
     }
     band_index_skip_to(x, c->block.summary.first);

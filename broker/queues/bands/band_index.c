@@ -76,6 +76,7 @@ static void read_drop(struct band_index *x)
         plog_read_release(&x->read);
         x->read_state = READ_NONE;
     }
+    band_outcomes_drop(&x->outcomes);
 }
 
 static void lookup_drop(struct band_index *x)
@@ -92,6 +93,7 @@ void band_index_unload(struct band_index *x)
     band_task_detach(&x->read_task);
     read_drop(x);
     band_table_deinit(&x->table);
+    x->outcomes = (struct band_outcomes){0};
     x->state = BAND_INDEX_UNLOADED;
     band_store_uncache(x);
     x->memory.live_spilled = 0;
@@ -111,9 +113,17 @@ void band_index_reload(const struct partition *p)
 
 /* ---- reading the log ---- */
 
-int64_t band_index_indexable_end(const struct partition *p)
+static int64_t promised_end(const struct partition *p)
 {
     return MIN(replica_promised(&p->replica), plog_end(p->log));
+}
+
+int64_t band_index_indexable_end(const struct band_index *x)
+{
+    const struct partition *p = x->partition;
+    const int64_t end = promised_end(p);
+
+    return band_outcomes_are_needed(p) ? MIN(end, x->outcomes.end) : end;
 }
 
 static enum err add_batches(struct band_index *x, struct bytes rest)
@@ -173,6 +183,7 @@ static enum err add_read(struct band_index *x)
     enum err e = OK;
 
     x->table.step_end = x->table.end + BAND_STEP_RECORDS;
+    x->table.aborted = x->outcomes.has_lookup ? &x->outcomes.aborted : NULL;
     for (int i = 0; e == OK && i < x->read.range_count; i++) {
         e = add_batches(x, x->read.ranges[i].at);
     }
@@ -224,10 +235,36 @@ static void read_done(struct plog_read *r)
     core_chore_wake(&x->chore);
 }
 
+static void read_start(struct band_index *x, int64_t end)
+{
+    enum err e = OK;
+
+    if (band_outcomes_are_needed(x->partition)) {
+        e = band_outcomes_list(x, &end);
+    } else {
+        band_outcomes_drop(&x->outcomes);
+    }
+    if (e == OK) {
+        x->read = (struct plog_read){.log = x->partition->log,
+                                     .offset = x->table.end,
+                                     .offset_end = end,
+                                     .bytes_max = READ_BYTES,
+                                     .first_whole = true,
+                                     .done = read_done,
+                                     .context = x};
+        x->read_state = plog_read_start(&x->read) ? READ_READY : READ_WAITS;
+    } else if (e != ERR_AGAIN) {
+        band_outcomes_drop(&x->outcomes);
+        band_index_fail(x, "transactions", e);
+        x->scan_err = e;
+        x->is_stuck = x->needs_wake = true;
+    }
+}
+
 /* Returns true if there is more to index right away. */
 static bool scan(struct band_index *x)
 {
-    int64_t end = band_index_indexable_end(x->partition);
+    int64_t end = band_index_indexable_end(x);
 
     x->promised = band_index_promised(x);
     if (x->is_stuck && timer_pending(&x->retry)) {
@@ -250,14 +287,7 @@ static bool scan(struct band_index *x)
             x->needs_wake = x->needs_wake || x->is_stuck;
             return false;
         }
-        x->read = (struct plog_read){.log = x->partition->log,
-                                     .offset = x->table.end,
-                                     .offset_end = end,
-                                     .bytes_max = READ_BYTES,
-                                     .first_whole = true,
-                                     .done = read_done,
-                                     .context = x};
-        x->read_state = plog_read_start(&x->read) ? READ_READY : READ_WAITS;
+        read_start(x, end);
     }
     if (x->read_state != READ_READY) {
         return false;
@@ -401,6 +431,7 @@ static uint64_t work(struct core *c, struct core_chore *chore)
         return UINT64_MAX;
     }
     if (x->state == BAND_INDEX_LOADED) {
+        band_outcomes_follow(x);
         follow_log_start(x);
     }
     if (x->copy.state != COPY_IDLE) {
@@ -581,6 +612,8 @@ void band_index_configure(struct partition *p)
         band_store_remove(x);
         index_free(x);
         trims_advance(p, OK);
+    } else if (x != NULL && x->state == BAND_INDEX_LOADED && x->table.end < promised_end(p)) {
+        core_chore_wake(&x->chore); /* it may no longer have to wait for a transaction */
     }
 }
 
@@ -649,7 +682,9 @@ int64_t band_index_promised(const struct band_index *x)
 
 int64_t band_index_goal(const struct band_index *x)
 {
-    return x->is_stuck ? x->table.end : band_index_indexable_end(x->partition);
+    const struct partition *p = x->partition;
+
+    return x->is_stuck ? x->table.end : MIN(promised_end(p), band_outcomes_goal(p));
 }
 
 int64_t band_index_corrupt_offset(const struct band_index *x)

@@ -60,7 +60,8 @@ static bool charge(struct band_index *x, enum memory_kind kind, size_t *charged,
 bool band_memory_count(struct band_index *x)
 {
     const struct band_table *t = &x->table;
-    size_t ids = (size_t)t->ids.capacity * BAND_ID_MEMORY_BYTES + x->lookup_bytes;
+    size_t ids =
+        (size_t)t->ids.capacity * BAND_ID_MEMORY_BYTES + x->lookup_bytes + x->outcomes.aborted.cap;
     size_t rest = t->blocks.cap + x->cached_bytes +
                   (size_t)t->saved_ids.blocks.capacity * sizeof(struct band_id_block);
 
@@ -240,8 +241,11 @@ bool band_memory_may_index(struct band_index *x, int64_t records)
 
 bool band_memory_admits(const struct band_index *x)
 {
-    const bool lags = (x->memory.waits || x->memory.live_spilled > 0) &&
-                      plog_end(x->partition->log) - x->table.end > LAG_RECORDS_MAX;
+    const struct partition *p = x->partition;
+    /* A large transaction must not wait for an index that waits for its end. */
+    const int64_t end = band_outcomes_are_needed(p) ? partition_last_stable(p) : plog_end(p->log);
+    const bool lags =
+        (x->memory.waits || x->memory.live_spilled > 0) && end - x->table.end > LAG_RECORDS_MAX;
 
     account_of(x, MEMORY_DEDUPLICATION)->refusals += lags;
     return !lags;

@@ -322,7 +322,7 @@ static void load(struct band_index *x)
     struct plog *log = x->partition->log;
     struct band_task t = {.kind = TASK_LOAD,
                           .files = {.log_start = plog_start(log),
-                                    .log_end = plog_durable_end(log),
+                                    .log_end = band_outcomes_loadable_end(x->partition),
                                     .rules = band_index_id_rules(x->partition)}};
 
     t.is_moved = t.files.rules.window_ms > 0 &&

@@ -10,6 +10,7 @@
 
 #include "broker/queues/bands/band_copy.h"
 #include "broker/queues/bands/band_index.h"
+#include "broker/queues/bands/band_outcomes.h"
 
 enum { BAND_CACHED_MAX = 8, BAND_UNSAVED_MAX = 32 };
 
@@ -41,6 +42,7 @@ struct band_index {
     int64_t promised;  /* see band_index_promised() */
 
     struct band_copy copy;
+    struct band_outcomes outcomes;
 
     /* The state of the index files. */
     size_t saved;           /* number of the table's blocks that are in files */
@@ -76,7 +78,7 @@ static inline bool band_index_is_truncating(const struct band_index *x)
 }
 
 struct band_id_rules band_index_id_rules(const struct partition *p);
-int64_t band_index_indexable_end(const struct partition *p);
+int64_t band_index_indexable_end(const struct band_index *x);
 /* Advances the end of the table over offsets that the log does not have. */
 void band_index_skip_to(struct band_index *x, int64_t offset);
 /* Logs the failure of a step, at most once a minute, and schedules a retry. */

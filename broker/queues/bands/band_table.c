@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/sort.h"
+#include "storage/producers/aborted.h"
 
 enum {
     OPEN_BYTES_MAX = 32 << 20
@@ -185,7 +186,7 @@ static enum err check_repeat(const struct band_table *t, const struct band_id *i
 struct parsed_record {
     int64_t offset;
     struct queue_headers headers;
-    bool has_id;
+    bool has_id, is_aborted;
     struct band_id id;
 };
 
@@ -208,8 +209,8 @@ static enum err add_record(struct band_table *t, const struct parsed_record *r,
     if (!r->has_id) {
         return add_one(t, r->headers.priority, r->headers.due_ms);
     }
-    TRY(check_repeat(t, &r->id, rules, &is_repeat));
-    if (is_repeat) {
+    TRY(r->is_aborted ? OK : check_repeat(t, &r->id, rules, &is_repeat));
+    if (is_repeat || r->is_aborted) {
         return add_one(t, BAND_NONE, 0);
     }
     TRY(band_ids_reserve(&t->ids, 1, rules));
@@ -233,13 +234,15 @@ static enum err collect_record(struct band_table *t, const struct parsed_record 
     return OK;
 }
 
-/* Transactional records are exempt from de-duplication, because an aborted record would otherwise suppress its own retry. */
+/* An aborted record must not suppress its own retry, so the id of a transactional record counts only if its outcome is known. */
 static enum err walk_records(struct band_table *t, const struct batch_header *h,
                              struct bytes records, const struct record_walk *w)
 {
     struct record_reader reader;
     struct record record;
-    struct parsed_record r = {0};
+    struct parsed_record r = {.is_aborted =
+                                  batch_is_transactional(h) && t->aborted != NULL &&
+                                  aborted_has(t->aborted, h->producer_id, h->base_offset)};
 
     record_reader_init(&reader, records, h->record_count);
     while (record_next(&reader, &record) == OK) {
@@ -255,7 +258,7 @@ static enum err walk_records(struct band_table *t, const struct batch_header *h,
         (void)queue_headers_parse(&record, timestamp_ms, &r.headers);
         r.offset = h->base_offset + record.offset_delta;
         r.has_id = r.headers.id.len > 0 && w->rules->window_ms > 0 && timestamp_ms >= 0 &&
-                   !batch_is_transactional(h);
+                   (!batch_is_transactional(h) || t->aborted != NULL);
         if (r.has_id) {
             r.id = band_id_of(r.headers.id, timestamp_ms);
         }

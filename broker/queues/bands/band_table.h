@@ -18,6 +18,9 @@ struct band_table {
     int64_t sealed_end; /* end of the last sealed block, even if it was dropped */
     size_t open_bytes;  /* total size of the batches in the open block */
     int64_t step_end;   /* no record is added or collected from this offset on */
+    /* The aborted transactions of the batches that are being added; all others are committed. If NULL, the ids of transactional records
+     * are ignored. Not owned. */
+    const struct buf *aborted;
 
     struct band_ids ids;
     struct band_saved_ids saved_ids;

@@ -44,6 +44,10 @@ static uint32_t draw_features(struct world *w)
     for (size_t i = 0; i < COUNT_OF(options); i++) {
         features |= world_option(w, options[i].name, options[i].percent) ? options[i].bit : 0;
     }
+    if ((features & QUEUE_IDS) != 0 && (features & QUEUE_TRANSACTIONS) != 0 &&
+        world_option(w, "transaction_ids", 75)) {
+        features |= QUEUE_TRANSACTION_IDS;
+    }
     /* Only the index files have the ids of deleted records, and that fault removes them from all replicas. */
     const bool may_trim = (features & QUEUE_IDS) == 0 || !world_has(w, "derived_files");
 
@@ -103,6 +107,9 @@ static void set_up(struct world *w, void *state)
     if (!image_allows(replicas_image(w), FEATURE_LEVEL_7)) {
         q->deletes_finished = q->limits_bytes = false;
         q->ledger.overflow_depth = 0;
+    }
+    if (!image_allows(replicas_image(w), FEATURE_LEVEL_8)) {
+        q->ledger.features &= ~(uint32_t)QUEUE_TRANSACTION_IDS;
     }
     queue_stage_set(q);
     script_client_free(q->owner);
