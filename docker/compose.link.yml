@@ -18,6 +18,7 @@ x-node: &node
 
 # PLAINTEXT is for the other cluster and other containers. HOST is behind the published ports.
 x-settings: &settings
+  KAFKA_WEIR_NEW_QUEUES_DEDUP_TRANSACTIONS: "true"
   KAFKA_WEIR_NEW_QUEUES_DELETE_FINISHED: "true"
   KAFKA_LISTENERS: PLAINTEXT://:9092,HOST://:19092
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT

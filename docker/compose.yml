@@ -23,6 +23,7 @@ x-cluster: &cluster
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@weir-1:9092,2@weir-2:9092,3@weir-3:9092
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
+  KAFKA_WEIR_NEW_QUEUES_DEDUP_TRANSACTIONS: "true"
   KAFKA_WEIR_NEW_QUEUES_DELETE_FINISHED: "true"
   # The console may change things, as every client may here. Without this it only shows, because Docker's proxy is not loopback.
   KAFKA_WEIR_HTTP_ANONYMOUS_ACCESS: full

@@ -132,6 +132,8 @@ spec:
               value: 0.0.0.0:9324
             - name: KAFKA_DEFAULT_REPLICATION_FACTOR
               value: "3"
+            - name: KAFKA_WEIR_NEW_QUEUES_DEDUP_TRANSACTIONS
+              value: "true"
             - name: KAFKA_WEIR_NEW_QUEUES_DELETE_FINISHED
               value: "true"
             # A subdirectory, because the root of a volume may hold lost+found.

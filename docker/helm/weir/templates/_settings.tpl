@@ -62,7 +62,7 @@ weir.remote.{{ $setting }}: {{ quote . }}
 
 {{/* Nothing here may depend on replicas, or scaling would restart every pod. */}}
 {{- define "weir.serverProperties" -}}
-{{- $settings := dict "default.replication.factor" (min 3 .Values.voters) "weir.new.queues.delete.finished" true }}
+{{- $settings := dict "default.replication.factor" (min 3 .Values.voters) "weir.new.queues.delete.finished" true "weir.new.queues.dedup.transactions" true }}
 {{- $_ := set $settings "weir.http.hosts" (include "weir.serviceHosts" . | replace " " ",") }}
 {{- if eq .Values.auth.mode "sasl" }}
 {{- $_ := set $settings "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" }}
