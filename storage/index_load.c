@@ -11,6 +11,8 @@
 
 enum { PIECE_BYTES = 1 << 20, INDEX_FILE_BYTES_MAX = 1 << 20 };
 
+enum { REBUILD_BYTES_PER_MS_MIN = 10 << 10 }; /* a slower rebuild counts as a hang */
+
 struct index_job {
     struct store_job job;
     struct plog *log;
@@ -172,6 +174,8 @@ enum err segment_index_want(struct segment *g, struct store *s, struct read_wait
     }
     x->job =
         (struct store_job){.work = index_work, .done = index_done, .drop = index_drop, .store = s};
+    x->job.read_since_us = s->now_us;
+    x->job.read_extra_ms = g->summary.bytes / REBUILD_BYTES_PER_MS_MIN;
     x->log = g->log;
     x->log->users++;
     x->segment = g;

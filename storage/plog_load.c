@@ -429,6 +429,7 @@ static void submit(struct store *s, struct load *d, bool is_for_replica)
     /* Random-access reads also use large pieces here, because one disk read is cheaper than one read per batch header. */
     d->piece_bytes = d->source == LOAD_BUFFERED ? LOAD_PIECE_BYTES : LOAD_BYTES_MAX;
     d->may_block = true;
+    d->job.read_since_us = s->now_us;
     s->loads.job_count++;
     if (d->is_backlog) {
         d->place.yields_cpu = true;

@@ -111,6 +111,18 @@ bool plog_is_offline(const struct plog *l)
     return l->blind && !l->dir_made;
 }
 
+static struct pending_read oldest_read(const struct store *s)
+{
+    list_for_each (&s->jobs, link) {
+        const struct store_job *j = CONTAINER_OF(link, const struct store_job, link);
+
+        if (j->read_since_us != 0) {
+            return (struct pending_read){j->read_since_us, (uintptr_t)j, j->read_extra_ms};
+        }
+    }
+    return (struct pending_read){0};
+}
+
 struct store_activity store_activity(const struct store *s)
 {
     return (struct store_activity){
@@ -122,6 +134,8 @@ struct store_activity store_activity(const struct store *s)
         .reads = s->stats.cold_reads + s->loads.lane_ended,
         .is_reading = s->loads.job_count > 0 || s->loads.lane_begun > s->loads.lane_ended,
         .has_readers = s->loads.callers.len > 0,
+        .oldest_read = oldest_read(s),
+        .lacks_space = store_is_full(s) || held_space_is_reclaiming(s),
         .logs = s->logs.len,
         .has_given_up =
             s->flush_err == ERR_IO || (s->journal_err == ERR_IO && !commit_will_retry(s))};

@@ -32,6 +32,13 @@ void plog_claim(struct plog *l);
 enum err plog_new_offline(struct store *s, const struct plog_config *config, struct plog **out);
 bool plog_is_offline(const struct plog *l);
 
+/* A load of records or of an index that has not ended. */
+struct pending_read {
+    uint64_t since_us; /* 0: there is none */
+    uintptr_t id;      /* distinguishes those with the same since_us */
+    uint64_t extra_ms; /* it may take this much longer than others, to read a whole segment */
+};
+
 struct store_activity {
     uint64_t writes;   /* grows when a write is requested, even if it never completes */
     uint64_t errors;   /* changes with I/O errors */
@@ -40,6 +47,8 @@ struct store_activity {
     uint64_t reads;    /* grows when any reading job ends */
     bool is_reading;   /* such a job is in flight */
     bool has_readers;  /* a caller waits for records */
+    struct pending_read oldest_read;
+    bool lacks_space; /* it is full, or its appends wait while it frees space */
     size_t logs;
     bool has_given_up; /* it refuses all appends until the next startup */
 };

@@ -42,6 +42,8 @@ struct store_job {
     enum err err;
     char why[160];    /* the helper's breadcrumb */
     uint64_t took_us; /* duration of work() */
+    /* Set only by loads of records and indexes: see struct pending_read in several_disks.h. */
+    uint64_t read_since_us, read_extra_ms;
 };
 
 /* -- the log -- */

@@ -6,7 +6,9 @@
  * STALL    A round in which a directory has work but no progress makes its probe write. While that takes long, the other probes write too,
  *          to tell a slow disk from a slow machine. After any silence, a stall needs a longer one, for PATIENT_ROUNDS.
  * READS    The cache answers a probe's read, so only the stores' own reads show a hang. Building an index can take very long, so they
- *          never take a directory offline.
+ *          never take a directory offline. A single read is timed only while it is the disk's oldest, so a long queue is no hang.
+ * SPACE    A store notices a full disk only when it writes, and then tries to free space for seconds. So the leaders of all cores
+ *          leave once any store has lacked space for SHORTAGE_ROUNDS. That is not repeated until none has for RELIEF_ROUNDS.
  */
 #include "broker/cluster/directory_watch.h"
 
@@ -19,6 +21,7 @@
 #include "broker/controller/registration.h"
 #include "broker/image/config_view.h"
 #include "broker/partition/partition_offline.h"
+#include "broker/replica/raft_group_full_disk.h"
 
 #include <stdio.h>
 
@@ -30,6 +33,7 @@ enum {
     PATIENCE_ROUNDS_MAX = 10 * 1000 / ROUND_MS,
     PATIENT_ROUNDS = 5 * 60 * 1000 / ROUND_MS
 };
+enum { SHORTAGE_ROUNDS = 3, LEAVE_ROUNDS = 8, RELIEF_ROUNDS = 30 * 1000 / ROUND_MS };
 
 struct probe {
     struct core_job job;
@@ -44,6 +48,10 @@ struct probe {
     int64_t patience; /* rounds; a multiple of the longest recent silence */
     uint64_t reads;   /* store_activity.reads in the last round */
     int64_t read;     /* the last round in which a read ended, or none ran */
+    struct pending_read oldest_read;
+    int64_t became_oldest; /* the round in which it did */
+    /* The last round with space, the last without, and the one in which the leaders began to leave, or 0. */
+    int64_t had_space, lacked_space, left;
     bool reads_hang;
     bool cores_pause; /* the cores have been told of a stall */
     /* Lent to the job. */
@@ -174,18 +182,51 @@ static void end_stall(const struct probe *p)
     set_stalled(p, false);
 }
 
+static bool oldest_read_hangs(const struct directory_watch *w, struct probe *p, int64_t timeout_ms)
+{
+    const struct pending_read *r = &p->now.oldest_read;
+
+    if (r->since_us == 0 || r->since_us != p->oldest_read.since_us || r->id != p->oldest_read.id) {
+        p->oldest_read = *r;
+        p->became_oldest = w->round;
+        return false;
+    }
+    return (w->round - p->became_oldest) * ROUND_MS - (int64_t)r->extra_ms >= timeout_ms;
+}
+
 static void watch_reads(const struct directory_watch *w, struct probe *p, int64_t timeout_ms)
 {
+    const bool one_hangs = oldest_read_hangs(w, p, timeout_ms);
+
     if (!p->now.is_reading || p->now.reads != p->reads) {
         p->reads = p->now.reads;
         p->read = w->round;
-        p->reads_hang = false; /* the next probe ends the stall */
-    } else if (!p->reads_hang && p->now.has_readers &&
-               (w->round - p->read) * ROUND_MS >= timeout_ms) {
-        log_warn("a log directory completes no reads, so its replicas pause", "path=%s",
+        p->reads_hang = p->reads_hang && one_hangs; /* if not, the next probe ends the stall */
+    }
+    const bool all_hang = p->now.has_readers && (w->round - p->read) * ROUND_MS >= timeout_ms;
+
+    if (!p->reads_hang && (one_hangs || all_hang)) {
+        log_warn("a read from a log directory hangs, so its replicas pause", "path=%s",
                  directory_path(p->node, p->directory));
         p->reads_hang = true;
         set_stalled(p, true);
+    }
+}
+
+/* ---- lack of space ---- */
+
+static void watch_space(const struct directory_watch *w, struct probe *p)
+{
+    if (!p->now.lacks_space) {
+        p->had_space = w->round;
+        p->left = w->round - p->lacked_space < RELIEF_ROUNDS ? p->left : 0;
+        return;
+    }
+    p->lacked_space = w->round;
+    if (p->left == 0 && w->round - p->had_space >= SHORTAGE_ROUNDS) {
+        log_warn("a log directory lacks space, so its leaders move", "path=%s",
+                 directory_path(p->node, p->directory));
+        p->left = w->round;
     }
 }
 
@@ -293,6 +334,15 @@ static bool visit(struct core *on, struct core_collect *t)
                                        : p->cores_pause           ? STALL_LASTS
                                                                   : STALL_BEGINS);
             }
+            if (p->left != 0 && w->round - p->left < LEAVE_ROUNDS) {
+                raft_groups_leave_directory(on, i, w->round == p->left);
+            }
+            if (a.oldest_read.since_us != 0 &&
+                (p->now.oldest_read.since_us == 0 ||
+                 a.oldest_read.since_us < p->now.oldest_read.since_us)) {
+                p->now.oldest_read = a.oldest_read;
+            }
+            p->now.lacks_space |= a.lacks_space;
             p->now.progress += a.progress;
             p->now.is_waiting |= a.is_waiting;
             p->now.writes += a.writes;
@@ -331,6 +381,7 @@ static void visited(struct core_collect *t)
         p->progressed = p->now.progress != p->progress ? w->round : p->progressed;
         p->progress = p->now.progress;
         watch_reads(w, p, timeout_ms);
+        watch_space(w, p);
         if (p->now.has_given_up) {
             take_offline(w, i, "its journal cannot be written");
         } else if (!p->is_running) {

@@ -65,6 +65,7 @@ struct raft_group_full_disks {
      * followers' match indexes, and when that sum last changed. */
     uint32_t stuck_term;
     uint64_t stuck_match_sum, stuck_us;
+    uint32_t leaving_term; /* the term in which it led when its directory ran out of space */
 
     /* The following fields are used on a follower. */
     int32_t reported_to;
@@ -345,17 +346,39 @@ bool raft_group_lacks_space(const struct raft_group *g)
     return c.full > 0 && c.with_space + 1 < c.majority;
 }
 
-void raft_group_leave_disk(struct raft_group *g)
+static void leave(struct raft_group *g, bool lacks_space)
 {
     struct census c = count_followers(g, 0);
 
     ASSERT(g->serving);
-    if (c.full == 0 || plog_state(g->log) != ERR_NOSPACE) {
+    if (c.full == 0 || !lacks_space) {
         raft_group_transfer_leadership(g, 0);
     } else if (c.with_space >= c.majority) {
         bool has_better = raft_group_is_corrupt(g, c.best) && raft_group_has_intact_follower(g);
 
         raft_group_transfer_leadership(g, has_better ? 0 : c.best);
+    }
+}
+
+void raft_group_leave_disk(struct raft_group *g)
+{
+    leave(g, plog_state(g->log) == ERR_NOSPACE);
+}
+
+void raft_groups_leave_directory(struct core *c, int directory, bool is_first)
+{
+    map_for_each(&c->raft.groups, link)
+    {
+        struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
+
+        if (!g->serving || g->config.persists_commit || directory_of_log(c, g->log) != directory ||
+            state_of(g) == NULL) {
+            continue;
+        }
+        if (is_first || g->full_disks->leaving_term == g->term) {
+            g->full_disks->leaving_term = g->term;
+            leave(g, true);
+        }
     }
 }
 

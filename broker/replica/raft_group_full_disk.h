@@ -1,7 +1,7 @@
 /* broker/replica/raft_group_full_disk.h: a replicated partition whose disks are full.
  *
  * Reads, elections and DeleteRecords keep working, and producers get an error until a majority has space again.
- * Internal to broker/replica, except for the last two functions. All functions run on the partition's core.
+ * Internal to broker/replica, except for the last four functions. All functions run on the partition's core.
  */
 #pragma once
 
@@ -26,5 +26,8 @@ void raft_group_request_retention(const struct raft_group *g);
 /* Handles a PEER_DISK_FULL. If it asks this leader to apply retention, returns the follower's high watermark, or 0 if that is unknown.
  * Otherwise returns -1. */
 int64_t raft_groups_full_disk_take(struct core *on, const struct peer_message *m);
+/* Transfers the leaders in a directory that lacks space, even if their own store has met no error. Calls without `is_first` only retry
+ * for those that have led since the first call, so a leader that comes back stays. */
+void raft_groups_leave_directory(struct core *c, int directory, bool is_first);
 /* Counts the replicas that reassignments are adding. `counts` has an element for each log directory. */
 void raft_groups_count_copies(const struct core *c, uint32_t *counts);

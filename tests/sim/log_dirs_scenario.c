@@ -184,9 +184,9 @@ static void start(struct disks *d, const char *list)
     (void)cluster_stage_up(&d->stage, 0);
 }
 
-static void check_leaders_move(struct disks *d, const char *topic)
+static void check_leaders_move_in(struct disks *d, const char *topic, uint64_t us)
 {
-    script_sleep(d->client, (uint64_t)2 * SECOND_US);
+    script_sleep(d->client, us);
     for (int32_t i = 0; i < PARTITIONS; i++) {
         const int leader = script_serving(d->client, topic, i);
 
@@ -194,6 +194,11 @@ static void check_leaders_move(struct disks *d, const char *topic)
                            (leader == 0 && !is_in(script_replica(d->client, 0, topic, i), "/a")),
                        "partition %d has leader %d, 2 s after the error", i, leader);
     }
+}
+
+static void check_leaders_move(struct disks *d, const char *topic)
+{
+    check_leaders_move_in(d, topic, (uint64_t)2 * SECOND_US);
 }
 
 static void lose_disk(struct disks *d, enum fault fault)
@@ -381,14 +386,16 @@ static void ignore_record(void *context, const struct script_record *r)
 }
 
 /* Returns with closed segments on /a that are in no cache. */
-static void write_cold_topic(struct disks *d)
+static void write_cold_topic(struct disks *d, int32_t partitions)
 {
     script_set_broker_config(d->client, 0, "cordoned.log.dirs", "/data0,/b");
     script_sleep(d->client, SECOND_US);
     script_create(d->client,
-                  &(struct script_topic){"cold", 1, {0}, 1, {"segment.ms", "100", NULL}});
+                  &(struct script_topic){"cold", partitions, {0}, 1, {"segment.ms", "100", NULL}});
     for (int i = 0; i < 3; i++) {
-        (void)write_to(d, 0, "cold", 0);
+        for (int32_t k = 0; k < partitions; k++) {
+            (void)write_to(d, 0, "cold", k);
+        }
         script_sleep(d->client, SECOND_US);
     }
     node_stop_begin(d->stage.brokers[0].node);
@@ -464,7 +471,7 @@ SCENARIO(log_dirs_pause_while_a_disk_hangs, SIM_FEW_SEEDS)
 
     begin_steady(&d, BROKERS);
     if (reads) {
-        write_cold_topic(&d);
+        write_cold_topic(&d, 1);
     }
     slow_down(d.a[0], SIM_DISK_READ, (uint64_t)6 * SECOND_US);
     slow_down(d.a[0], SIM_DISK_WRITE, (uint64_t)6 * SECOND_US);
@@ -485,7 +492,7 @@ SCENARIO(log_dirs_pause_while_only_reads_hang, SIM_FEW_SEEDS)
 
     d.stage.settings = impatient;
     begin_steady(&d, BROKERS);
-    write_cold_topic(&d);
+    write_cold_topic(&d, 1);
     sim_disk_fault_add(d.a[0], &(struct sim_disk_fault){.op = SIM_DISK_READ,
                                                         .path_part = "/topics/",
                                                         .nth = 1,
@@ -500,6 +507,43 @@ SCENARIO(log_dirs_pause_while_only_reads_hang, SIM_FEW_SEEDS)
     check_leaders_move(&d, IDLE);
     sim_disk_faults_clear(d.a[0]);
     script_sleep(d.client, (uint64_t)20 * SECOND_US);
+    wait_until_whole(&d);
+    check_sole(&d, true);
+    cluster_stage_check(&d.stage);
+    script_client_end(d.client);
+}
+
+SCENARIO(log_dirs_pause_while_one_read_hangs, SIM_FEW_SEEDS)
+{
+    static const char *const impatient[] = {"log.dir.failure.timeout.ms", "4000", NULL};
+    struct disks d = disks_of(run);
+
+    d.stage.settings = impatient;
+    begin_steady(&d, BROKERS);
+    write_cold_topic(&d, PARTITIONS);
+    struct sim_profile profile = *sim_profile_of(run->sim);
+
+    profile.cache_miss_ppm = 1000 * 1000;
+    sim_profile_set(run->sim, &profile);
+    const int64_t began_ms = script_wall_ms(d.client);
+
+    sim_disk_fault_add(d.a[0],
+                       &(struct sim_disk_fault){.op = SIM_DISK_READ,
+                                                .path_part = run->seed % 2 == 0 ? ".idx" : ".log",
+                                                .nth = 1,
+                                                .slow_us = (uint64_t)15 * SECOND_US});
+    for (int32_t i = 0; !directory_status(d.stage.brokers[0].node, 1).is_stalled; i++) {
+        SCENARIO_CHECK(i < PARTITIONS, "the hang is not noticed");
+        (void)script_try_fetch(d.client, 0,
+                               &(struct script_reader){"cold", i, ignore_record, NULL, 0, 0, 0});
+        script_sleep(d.client, SECOND_US * 2 / 3);
+    }
+    const int64_t took_ms = script_wall_ms(d.client) - began_ms;
+
+    SCENARIO_CHECK(took_ms >= 4000 && took_ms < 6000, "stalled after %" PRId64 " ms", took_ms);
+    check_leaders_move(&d, IDLE);
+    sim_disk_faults_clear(d.a[0]);
+    script_sleep(d.client, (uint64_t)12 * SECOND_US);
     wait_until_whole(&d);
     check_sole(&d, true);
     cluster_stage_check(&d.stage);
@@ -551,6 +595,71 @@ SCENARIO(log_dirs_that_are_only_slow_do_not_flap, SIM_FEW_SEEDS)
         script_sleep(d.client, SECOND_US / 10);
     }
     SCENARIO_CHECK(stalls <= !are_all_slow, "the disk has stalled %d times", stalls);
+    script_client_end(d.client);
+}
+
+/* ---- idle leaders on a full disk ---- */
+
+static int32_t sum_of_epochs(struct disks *d, const char *topic)
+{
+    int32_t sum = 0;
+
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        sum += script_replica(d->client, script_leader(d->client, topic, i), topic, i)
+                   ->replica.role.epoch;
+    }
+    return sum;
+}
+
+/* Writes to /a until a write fails or waits. Returns how long that one took, in microseconds. */
+static uint64_t fill(struct disks *d, int broker, const char *topic)
+{
+    static const uint8_t value[256 << 10] = {0};
+    const struct batch_builder_record record = {.value = {value, sizeof(value)}};
+
+    sim_disk_capacity_set(d->a[broker], sim_disk_used(d->a[broker]));
+    for (int i = 0;; i++) {
+        const int64_t began_ms = script_wall_ms(d->client);
+
+        SCENARIO_CHECK(i < 1000, "the disk does not fill up");
+        if (script_try_produce(d->client, topic, 0, &record, 1).error != KAFKA_NONE) {
+            return (uint64_t)(script_wall_ms(d->client) - began_ms) * US_PER_MS;
+        }
+    }
+}
+
+/* On each full disk, only one core writes. */
+SCENARIO(log_dirs_that_are_full_lose_their_idle_leaders, SIM_FEW_SEEDS)
+{
+    static const char *const own[BROKERS] = {"own0", "own1", "own2"};
+    const int full = run->seed % 2 == 0 ? 1 : BROKERS;
+    struct disks d = disks_of(run);
+
+    for (int i = 0; i < BROKERS; i++) {
+        d.stage.brokers[i].cores = 3;
+    }
+    begin_steady(&d, BROKERS);
+    cluster_stage_check(&d.stage); /* stops the stage's writers */
+    for (int i = 0; i < BROKERS; i++) {
+        script_set_broker_config(d.client, i, "cordoned.log.dirs", "/data0,/b");
+        script_sleep(d.client, SECOND_US);
+        script_create(d.client, &(struct script_topic){own[i], 1, {i}, 1, {NULL}});
+    }
+    script_create(d.client, &(struct script_topic){"all", PARTITIONS, {0, 1, 2}, BROKERS, {NULL}});
+    script_sleep(d.client, (uint64_t)10 * SECOND_US);
+    for (int i = 0; i < full; i++) {
+        const uint64_t since_error_us = fill(&d, i, own[i]);
+
+        if (full == 1) {
+            check_leaders_move_in(&d, "all", (uint64_t)2 * SECOND_US - since_error_us);
+        }
+    }
+    script_sleep(d.client, (uint64_t)5 * SECOND_US);
+    const int32_t epochs = sum_of_epochs(&d, "all");
+
+    script_sleep(d.client, (uint64_t)40 * SECOND_US);
+    SCENARIO_CHECK(directory_status(d.stage.brokers[0].node, 1).is_full, "the disk is not full");
+    SCENARIO_CHECK(sum_of_epochs(&d, "all") == epochs, "the leaders keep moving");
     script_client_end(d.client);
 }
 
