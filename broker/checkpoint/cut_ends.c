@@ -8,6 +8,7 @@
 #include "broker/checkpoint/definitions.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
+#include "broker/image/provisional.h"
 
 enum { ENDS_SECTIONS = 32 };
 
@@ -69,6 +70,26 @@ static void count_report(const struct image *image, struct tally **tallies,
     }
 }
 
+/* True if the others could be a majority of the original replicas plus some new ones (broker/replica/raft_group_promotion.c). */
+static bool may_be_outvoted(const struct image_partition *p, const struct tally *tally)
+{
+    int originals = 0, lead = 0, silent = 0;
+
+    for (int32_t k = 0; k < p->replica_count; k++) {
+        const bool confirms = (tally->confirming >> k & 1) != 0;
+
+        if (replica_is_provisional(p, k)) {
+            silent += !confirms;
+        } else {
+            originals++;
+            lead += confirms ? 1 : -1;
+        }
+    }
+    const int promoted_max = MIN(originals, p->replica_count - originals) - 1;
+
+    return originals > 2 && promoted_max > 0 && lead < MIN(silent, promoted_max);
+}
+
 /* During a reassignment, neither the old nor the new replicas may have a majority of others. */
 static bool is_confirmed(const struct image_partition *p, const struct tally *tally)
 {
@@ -82,7 +103,8 @@ static bool is_confirmed(const struct image_partition *p, const struct tally *ta
         new_lead += joins || !leaves ? vote : 0;
     }
     return tally->leader_count == 1 &&
-           (tally->leader->is_only_voter || (old_lead >= 0 && new_lead >= 0)) &&
+           (tally->leader->is_only_voter ||
+            (old_lead >= 0 && new_lead >= 0 && !may_be_outvoted(p, tally))) &&
            tally->leader->epoch >= p->takeover.forced_term;
 }
 

@@ -11,6 +11,7 @@
 #include "base/sort.h"
 #include "broker/image/cluster_identity.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/image/provisional.h"
 #include "broker/peers/peer_identity.h"
 #include "broker/peers/peers.h"
 
@@ -114,6 +115,7 @@ struct broker_state {
 struct broker_states {
     const struct broker_state *at; /* sorted by broker id */
     int32_t count;
+    bool has_reports; /* leaders report their provisional replicas */
 };
 
 struct broker_states *broker_states_of(const struct request *rq)
@@ -135,7 +137,8 @@ struct broker_states *broker_states_of(const struct request *rq)
             .alive = !b->fenced,
             .reachable = !b->fenced && image_broker_endpoint(b, rq->caller.listener) != NULL};
     }
-    *s = (struct broker_states){.at = at, .count = count};
+    *s = (struct broker_states){
+        .at = at, .count = count, .has_reports = image_allows(rq->image, FEATURE_LEVEL_8)};
     return s;
 }
 
@@ -145,6 +148,12 @@ static struct broker_state state_of(const struct broker_states *s, int32_t broke
 
     return low < s->count && s->at[low].broker == broker ? s->at[low]
                                                          : (struct broker_state){.broker = broker};
+}
+
+/* True if the replica is out of sync unless the leader reports otherwise. */
+static bool needs_report(const struct broker_states *s, const struct image_partition *p, int32_t at)
+{
+    return image_replica_joins(p, at) || (s->has_reports && replica_is_provisional(p, at));
 }
 
 struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
@@ -160,7 +169,7 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
     for (int32_t i = 0; plain && states != NULL && i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);
 
-        plain = s.reachable && !s.lost && !image_replica_joins(p, i);
+        plain = s.reachable && !s.lost && !needs_report(states, p, i);
     }
     if (plain) {
         return out;
@@ -174,12 +183,14 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
     int32_t leader = leader_of(topic, partition).broker;
     bool is_led =
         leader >= 0 && !state_of(states, leader).lost; /* if the leader is up, trust its report */
+    const uint32_t reported = is_led ? provisional_in_sync(topic, partition) & ~offline : 0;
 
     for (int32_t i = 0; i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);
         bool lost = s.lost && !is_led;
+        const uint32_t in_sync = needs_report(states, p, i) ? reported : ~behind;
 
-        if (s.alive && !lost && !image_replica_joins(p, i) && (behind >> i & 1) == 0) {
+        if (s.alive && !lost && (in_sync >> i & 1) != 0) {
             out.in_sync.at[out.in_sync.len++] = all.at[i];
         }
         if (!s.reachable || lost || (offline >> i & 1) != 0) {

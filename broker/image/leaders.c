@@ -1,4 +1,4 @@
-/* broker/image/leaders.c: three atomic words per partition.
+/* broker/image/leaders.c: four atomic words per partition.
  *
  * WHY      Every core serves metadata for every partition, but only one core learns of a new leader. An atomic word shares the
  *          update without a message or a lock, and readers always see a matching broker and epoch.
@@ -9,13 +9,20 @@
 #include "broker/image/leaders.h"
 
 #include "base/mem.h"
+#include "broker/image/provisional.h"
+#include "broker/replica/replica_id.h"
 
 #include <stdatomic.h>
 
+enum { MASK_BITS = 16 };
+_Static_assert((int)PARTITION_REPLICA_COUNT_MAX <= MASK_BITS,
+               "a report has a bit for each replica");
+
 struct words {
-    atomic_uint_least64_t leader;  /* epoch and broker */
-    atomic_uint_least64_t behind;  /* epoch and a bit for each replica */
-    atomic_uint_least64_t offline; /* partition epoch and a bit for each replica */
+    atomic_uint_least64_t leader;      /* epoch and broker */
+    atomic_uint_least64_t behind;      /* epoch and a bit for each replica */
+    atomic_uint_least64_t offline;     /* partition epoch and a bit for each replica */
+    atomic_uint_least64_t provisional; /* struct provisional_report */
 };
 
 /* The entries for partitions first .. first + count - 1. */
@@ -108,6 +115,43 @@ void replicas_behind_update(const struct image_topic *topic, int32_t partition, 
     put(&w->behind, packed((struct leader){(int32_t)behind, epoch}));
 }
 
+uint32_t provisional_bits(const struct image_partition *p, uint32_t mask)
+{
+    return mask == 0 ? 0 : (uint32_t)(uint16_t)p->epoch << MASK_BITS | mask;
+}
+
+struct provisional_report provisional_report_of(const struct image_topic *topic, int32_t partition)
+{
+    struct words *w = words_of(topic, partition);
+
+    if (w == NULL) {
+        return (struct provisional_report){-1, 0};
+    }
+    const uint64_t word = atomic_load_explicit(&w->provisional, memory_order_relaxed);
+
+    return (struct provisional_report){unpacked(word).epoch, (uint32_t)word};
+}
+
+void provisional_report_update(const struct image_topic *topic, int32_t partition,
+                               struct provisional_report report)
+{
+    struct words *w = words_of(topic, partition);
+
+    ASSERT(w != NULL);
+    put(&w->provisional, packed((struct leader){(int32_t)report.bits, report.leader_epoch}));
+}
+
+uint32_t provisional_in_sync(const struct image_topic *topic, int32_t partition)
+{
+    const struct provisional_report report = provisional_report_of(topic, partition);
+    const struct leader leader = leader_of(topic, partition);
+    const uint32_t mask = (uint16_t)report.bits;
+    const bool is_current = leader.broker >= 0 && leader.epoch == report.leader_epoch &&
+                            report.bits == provisional_bits(&topic->partitions[partition], mask);
+
+    return is_current ? mask : 0;
+}
+
 uint32_t replicas_offline(const struct image_topic *topic, int32_t partition)
 {
     struct words *w = words_of(topic, partition);
@@ -169,6 +213,7 @@ struct leaders *leaders_grown(struct leaders *old, int32_t count)
         atomic_init(&l->at[i].leader, packed((struct leader){-1, -1}));
         atomic_init(&l->at[i].behind, packed((struct leader){0, -1}));
         atomic_init(&l->at[i].offline, packed((struct leader){0, -1}));
+        atomic_init(&l->at[i].provisional, packed((struct leader){0, -1}));
     }
     return l;
 }

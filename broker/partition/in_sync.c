@@ -9,6 +9,7 @@
 
 #include "broker/config/config.h"
 #include "broker/image/leaders.h"
+#include "broker/image/provisional.h"
 #include "broker/partition/append.h"
 #include "broker/partition/leader_updates.h"
 #include "broker/peers/peers.h"
@@ -90,6 +91,43 @@ static bool follows_failover(const struct core *c)
     return lost_us != 0 && c->now_us - lost_us < FAILOVER_US;
 }
 
+/* Returns a bit mask of the provisional replicas that belong in the ISR. As in Kafka, the last one to catch up enters it when the
+ * reassignment completes. Tools rely on that: they take a full ISR to mean that no replica is being added. */
+static uint32_t provisional_mask(const struct image_topic *topic, int32_t partition,
+                                 uint32_t behind)
+{
+    const struct image_partition *now = &topic->partitions[partition];
+    uint32_t adding = 0, leaving = 0;
+
+    for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
+        const uint32_t bit = replica_is_provisional(now, i) ? 1U << i : 0;
+
+        adding |= image_replica_joins(now, i) ? bit : 0;
+        leaving |= image_replica_joins(now, i) ? 0 : bit;
+    }
+    if (adding != 0 && (adding & behind) == 0) {
+        adding &= provisional_in_sync(topic, partition);
+    }
+    return (adding | leaving) & ~behind;
+}
+
+/* Returns true if the report has changed. */
+static bool report_provisional(const struct partition *p, const struct image_topic *topic,
+                               uint32_t behind)
+{
+    const int32_t at = p->key.partition, epoch = p->replica.role.epoch;
+    const struct provisional_report old = provisional_report_of(topic, at);
+    const uint32_t bits =
+        provisional_bits(&topic->partitions[at], provisional_mask(topic, at, behind));
+
+    if (p->core->feature_level < FEATURE_LEVEL_8 || old.leader_epoch > epoch ||
+        bits == (old.leader_epoch == epoch ? old.bits : 0)) {
+        return false;
+    }
+    provisional_report_update(topic, at, (struct provisional_report){epoch, bits});
+    return true;
+}
+
 void in_sync_begin(struct partition *p, const struct image_topic *topic)
 {
     ASSERT(p->replica.role.serving);
@@ -111,16 +149,26 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
         }
     }
     replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, p->behind);
+    if (now->memberships != NULL) {
+        struct replica_sync s;
+
+        find(p, &s);
+        (void)report_provisional(p, topic, bits_of(now, &s));
+    }
 }
 
 static void publish(struct partition *p, const struct image_topic *topic,
                     const struct replica_sync *s)
 {
     uint32_t behind = bits_of(&topic->partitions[p->key.partition], s);
+    bool has_changed = report_provisional(p, topic, behind);
 
     if (behind != p->behind && !is_new(p)) {
         p->behind = behind;
         replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, behind);
+        has_changed = true;
+    }
+    if (has_changed) {
         leader_updates_announce(p);
     }
 }

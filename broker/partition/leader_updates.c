@@ -3,6 +3,7 @@
  * FORMAT   A message has up to ROWS_MAX rows: topic id (16 bytes), then partition, leader's node id, epoch, and a bit set of out-of-sync
  *          replicas (4 bytes each, big-endian). Node id -1 means that the sender does not lead the partition.
  *          From FEATURE_LEVEL_8 on, node id -2 means that its replica is offline. That row has the partition epoch and the replica's bit.
+ *          Node id -3, from the same level on, marks a leader's report of provisional replicas (broker/image/provisional.h).
  * NO LEADER  Node id -1 is sent only after MISSING_US without a leader. During an ordinary election or transfer, clients are better off
  *          with the old leader, which holds their requests and then names its successor.
  * BATCHING All changes of one event loop iteration go to each node in one message, which matters when a thousand partitions fail over.
@@ -16,12 +17,14 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
+#include "broker/image/provisional.h"
 #include "broker/partition/in_sync.h"
 #include "protocol/wire.h"
 #include "storage/several_disks.h"
 
 enum {
     OFFLINE = -2,
+    PROVISIONAL = -3,
     ROW_BYTES = 32,
     ROWS_MAX = 1800,
     EARLY_ROWS_MAX = 10000,
@@ -108,6 +111,16 @@ static enum err add_partition(struct buf *to, const struct partition *p)
         const struct row row = offline_row(p);
 
         TRY(add_row(to, &row));
+    }
+    if (p->replica.role.serving) {
+        const struct provisional_report report = provisional_report_of(
+            image_topic_by_id(p->core->image, p->key.topic_id), p->key.partition);
+        const struct row row = {
+            p->key.topic_id, p->key.partition, {PROVISIONAL, report.leader_epoch}, report.bits};
+
+        if (report.leader_epoch == p->replica.role.epoch) {
+            TRY(add_row(to, &row));
+        }
     }
     return add_row(to, &(struct row){p->key.topic_id,
                                      p->key.partition,
@@ -290,6 +303,11 @@ static bool apply_row(const struct image *image, const struct row *r)
         replicas_offline_add(topic, r->partition, r->leader.epoch, r->behind);
         return true;
     }
+    if (r->leader.broker == PROVISIONAL) {
+        provisional_report_update(topic, r->partition,
+                                  (struct provisional_report){r->leader.epoch, r->behind});
+        return true;
+    }
     leader_update_known(topic, r->partition, r->leader);
     replicas_behind_update(topic, r->partition, r->leader.epoch, r->behind);
     return true;
@@ -329,7 +347,8 @@ void leader_updates_take(struct core *on, const struct peer_message *m)
         if (row.leader.broker == -1) {
             apply_missing(on->image, &row, m->node);
         }
-        if ((row.leader.broker != m->node && row.leader.broker != OFFLINE) ||
+        if ((row.leader.broker != m->node && row.leader.broker != OFFLINE &&
+             row.leader.broker != PROVISIONAL) ||
             apply_row(on->image, &row) || (n = updates_of(on)) == NULL) {
             continue;
         }

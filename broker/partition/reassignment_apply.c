@@ -22,6 +22,7 @@
 #include "broker/controller/reassignment.h"
 #include "broker/controller/reassignment_complete.h"
 #include "broker/core/node.h"
+#include "broker/image/provisional.h"
 #include "broker/partition/copy_space.h"
 #include "broker/partition/leadership.h"
 #include "broker/partition/partition_observer.h"
@@ -401,6 +402,23 @@ static void warn_about_wait(const struct partition *p)
     }
 }
 
+/* Topics with de-duplication are left out: a replica that has the whole log may still lack the ids of deleted records. */
+static void allow_promotion(struct partition *p, const struct image_partition *now)
+{
+    uint64_t originals[PARTITION_REPLICA_COUNT_MAX];
+    int count = 0;
+
+    for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
+        if (!replica_is_provisional(now, i)) {
+            originals[count++] = image_replica_id(now, i);
+        }
+    }
+    if (now->replica_count - count > 1 && p->core->feature_level >= FEATURE_LEVEL_8 &&
+        p->settings.queue.dedup_ms == 0) {
+        replica_promotion_allow(&p->replica, originals, count);
+    }
+}
+
 static void advance_reassignment(struct partition *p, const struct image_partition *now)
 {
     struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
@@ -424,6 +442,7 @@ static void advance_reassignment(struct partition *p, const struct image_partiti
         return;
     }
     if (leadership_away(p, wanted, count, successor) || !change(p, wanted, count)) {
+        allow_promotion(p, now);
         return;
     }
     if (count < now->replica_count || has_new(now)) {

@@ -23,6 +23,7 @@ static void group_destroy(struct raft_group *g)
     mem_free(g->full_disks);
     mem_free(g->first);
     mem_free(g->target_members);
+    raft_group_promotion_forget(g);
     mem_free(g->raft);
     mem_free(g);
 }

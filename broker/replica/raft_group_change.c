@@ -46,6 +46,7 @@ void raft_group_change_forget(struct raft_group *g)
     mem_free(g->target_members);
     g->target_members = NULL;
     g->transfer_to = 0;
+    raft_group_promotion_forget(g);
 }
 
 /* Counts the replicas that are in either configuration. */
@@ -88,6 +89,7 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
         return fail(ERR_NOMEM, "out of memory for the replica set of a reassignment");
     }
     raft_view(g->raft, &v);
+    raft_group_promotion_forget(g);
     *g->target_members = *wanted;
     g->target_round = v.round + 1;
     raft_group_quiesce_wake(g); /* the change may have to wait, and each step retries it */
@@ -195,13 +197,17 @@ static void change(struct raft_group *g)
     struct raft_view v;
 
     raft_view(g->raft, &v);
-    if (!g->serving || v.changing || v.joint || !v.configuration_committed || v.transferring) {
+    if (!g->serving || v.joint || !v.configuration_committed || v.transferring) {
+        return;
+    }
+    if ((g->promotion != NULL && raft_group_promotion_continue(g, v.changing)) || v.changing) {
         return;
     }
     raft_configuration_get(g->raft, &now);
     if (raft_configuration_same(&now, g->target_members)) {
         mem_free(g->target_members);
         g->target_members = NULL;
+        raft_group_promotion_forget(g);
         raft_group_notify_moved(g, OK);
         return;
     }

@@ -126,6 +126,8 @@ struct raft_group {
     struct raft_configuration *target_members;
     /* The first read barrier round that began after the membership change was requested. */
     uint64_t target_round;
+    /* NULL unless new replicas may vote before target_members is reached. */
+    struct raft_group_promotion *promotion;
     uint64_t transfer_to;     /* target of the leadership transfer, or 0 if there is none */
     uint64_t transfer_missed; /* the last target that failed to take over */
     bool transfer_to_any;
@@ -255,6 +257,13 @@ void raft_group_change_ended(struct raft_group *g, enum raft_reason reason);
 void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason reason);
 /* Abandons a pending transfer or membership change when leadership is lost. */
 void raft_group_change_forget(struct raft_group *g);
+
+/* raft_group_promotion.c */
+/* Call on a leader that has g->promotion, while its configuration is committed and not joint. `is_changing` is raft_view.changing.
+ * Returns true if it ran a Raft step. */
+bool raft_group_promotion_continue(struct raft_group *g, bool is_changing);
+/* Call when the target membership is reached, replaced or abandoned. */
+void raft_group_promotion_forget(struct raft_group *g);
 
 /* replica_takeover.c */
 /* Passes the controller's takeover order to the Raft core. Call it outside a step. Returns true if a takeover has begun. */

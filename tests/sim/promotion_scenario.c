@@ -1,0 +1,316 @@
+/* tests/sim/promotion_scenario.c: a reassignment adds several replicas, and one of them is down or throttled.
+ *
+ * PROMISE  The others become voters and enter the ISR. No broker ever lists the slow one there, and no fault, cancellation or new
+ *          target loses a record or leaves a member behind.
+ */
+#include "broker/checkpoint/cut_ends.h"
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+#include "tests/sim/script_client.h"
+#include "tests/sim/takeover_stage.h"
+
+enum {
+    BROKERS = 6,
+    FAST = 3,
+    OTHER = 4,
+    SLOW = 5,
+    ORIGINALS = 07, /* sets of brokers are bit masks */
+    WITH_FAST = ORIGINALS | 1 << FAST,
+    ROUNDS = 4,
+    POLLS = 600,
+    POLL_US = 100 * 1000,
+    PAUSE_US_MAX = 1000 * 1000,
+    SETTLE_US = 5 * 1000 * 1000,
+    DELAY_BITS_MAX = 18,
+};
+
+struct promoting {
+    struct cluster_stage stage;
+    struct script_client *client;
+    const char *topic;
+    const char *target; /* one digit per broker; empty to cancel */
+    uint64_t configuration_index;
+    bool is_slow, has_dedup;
+};
+
+static int below(struct promoting *m, int limit)
+{
+    return (int)sim_random_below(m->stage.random, (uint64_t)limit);
+}
+
+static const struct partition *leader(const struct promoting *m)
+{
+    const int broker = script_serving(m->client, m->topic, 0);
+
+    return broker < 0 ? NULL : script_replica(m->client, broker, m->topic, 0);
+}
+
+static uint32_t voters(const struct promoting *m)
+{
+    const struct partition *p = leader(m);
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool is_settled;
+    const int count = p == NULL ? 0 : replica_members(&p->replica, members, &is_settled);
+    uint32_t set = 0;
+
+    for (int i = 0; i < count; i++) {
+        set |= (uint32_t)members[i].voter << replica_node(members[i].id);
+    }
+    return set;
+}
+
+/* Returns 0 if the broker does not respond. */
+static uint32_t isr_on(struct promoting *m, int broker)
+{
+    struct metadata_request_topic topic = {.name = bytes_of(m->topic)};
+    const struct metadata_request request = {.topics = {&topic, 1}};
+    struct metadata_response response;
+    uint32_t set = 0;
+
+    if (!script_try(m->client, broker, API_METADATA, &request, &response) ||
+        response.topics.len != 1 || response.topics.at[0].partitions.len < 1) {
+        return 0;
+    }
+    const struct int32_array isr = response.topics.at[0].partitions.at[0].isr_nodes;
+
+    for (int32_t i = 0; i < isr.len; i++) {
+        set |= 1U << isr.at[i];
+    }
+    SCENARIO_CHECK(!m->is_slow || (set >> SLOW & 1) == 0, "broker %d has a learner in the ISR",
+                   broker);
+    return set;
+}
+
+/* Waits until these are the voters, and the ISR on every running broker. */
+static void await(struct promoting *m, uint32_t set)
+{
+    int polls = 0;
+
+    for (int i = 0; i < m->stage.count; i++) {
+        while (m->stage.brokers[i].node != NULL && (isr_on(m, i) != set || voters(m) != set)) {
+            SCENARIO_CHECK(++polls < POLLS,
+                           "wanted %#x: the voters are %#x, the ISR on broker %d is %#x", set,
+                           voters(m), i, isr_on(m, i));
+            script_sleep(m->client, POLL_US);
+        }
+    }
+}
+
+/* ---- a replica that is down ---- */
+
+static bool is_requested(void *context)
+{
+    struct promoting *m = context;
+    int32_t brokers[BROKERS], count = 0;
+
+    for (; m->target[count] != 0; count++) {
+        brokers[count] = m->target[count] - '0';
+    }
+    return cluster_stage_try_move_first(&m->stage, count == 0 ? NULL : brokers, count);
+}
+
+static void move(struct promoting *m, const char *target)
+{
+    sim_note(m->stage.run->sim, "the target is '%s'", target);
+    m->target = target;
+    SCENARIO_CHECK(sim_run_until(m->stage.run->sim, is_requested, m, TAKEOVER_PATIENCE_US),
+                   "no controller");
+}
+
+static bool has_new_configuration(void *context)
+{
+    struct promoting *m = context;
+    const struct partition *p = leader(m);
+    const uint64_t old = m->configuration_index;
+    struct raft_view v;
+
+    if (p != NULL && p->replica.group->raft != NULL) {
+        raft_view(p->replica.group->raft, &v);
+        m->configuration_index = v.configuration_index;
+    }
+    return m->configuration_index != old;
+}
+
+/* Starts a reassignment, and runs until any stage of the promotion, or beyond it. */
+static void move_partly(struct promoting *m)
+{
+    enum { STAGES = 6 };
+    static const char *const targets[] = {"035", "351", "01235", "53"};
+
+    (void)has_new_configuration(m);
+    move(m, targets[below(m, COUNT_OF(targets))]);
+    for (int i = below(m, STAGES); i >= 0; i--) {
+        (void)sim_run_until(m->stage.run->sim, has_new_configuration, m, SETTLE_US);
+    }
+    script_sleep(m->client, (uint64_t)below(m, 1 << below(m, DELAY_BITS_MAX)));
+}
+
+static void disturb(struct promoting *m)
+{
+    const int victim =
+        below(m, 2) ? below(m, FAST) : MAX(script_serving(m->client, m->topic, 0), 0);
+
+    switch (below(m, 5)) {
+    case 0:
+        takeover_power_off(&m->stage, victim);
+        takeover_wait_written(&m->stage, 10);
+        takeover_power_on(&m->stage, victim);
+        break;
+    case 1:
+        takeover_power_off(&m->stage, FAST);
+        await(m, ORIGINALS);
+        script_sleep(m->client, (uint64_t)below(m, 3 * SETTLE_US));
+        takeover_power_on(&m->stage, FAST);
+        break;
+    case 2:
+        cluster_stage_empty(&m->stage, FAST);
+        break;
+    case 3:
+        move(m, "543");
+        await(m, WITH_FAST | 1 << OTHER);
+        return;
+    default:
+        return;
+    }
+    script_sleep(m->client, SETTLE_US);
+    await(m, WITH_FAST);
+}
+
+SCENARIO(promotion_survives_kills_cancellations_and_new_targets, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
+    struct promoting m = {.stage = {.run = run,
+                                    .count = BROKERS,
+                                    .replicas = 3,
+                                    .settings = settings,
+                                    .pause_us_max = PAUSE_US_MAX},
+                          .topic = NODE_TOPIC};
+    struct sim_profile profile = *sim_profile_of(run->sim);
+    int followers[CLUSTER_BROKERS_MAX];
+
+    profile.tail_ppm = profile.slow_ppm = 0;
+    sim_profile_set(run->sim, &profile);
+    cluster_stage_set(&m.stage);
+    m.client = script_client_new(&m.stage, "10.0.9.1", NULL);
+    (void)takeover_wait_whole(&m.stage, followers);
+    script_sleep(m.client, SETTLE_US);
+    move(&m, "012");
+    await(&m, ORIGINALS);
+    script_sleep(m.client, SETTLE_US);
+    takeover_power_off(&m.stage, SLOW);
+    m.is_slow = true;
+    for (int i = 0; i < ROUNDS; i++) {
+        move_partly(&m);
+        disturb(&m);
+        move(&m, "");
+        script_sleep(m.client, SETTLE_US);
+        await(&m, ORIGINALS);
+        SCENARIO_CHECK(script_replica(m.client, FAST, m.topic, 0) == NULL,
+                       "a cancelled replica remains");
+    }
+    move_partly(&m);
+    takeover_power_on(&m.stage, SLOW);
+    SCENARIO_CHECK(cluster_stage_wait(&m.stage, cluster_stage_is_settled, TAKEOVER_PATIENCE_US),
+                   "the reassignment does not finish");
+    script_client_free(m.client);
+    cluster_stage_read_again(&m.stage);
+    cluster_stage_check(&m.stage);
+    cluster_stage_teardown(&m.stage);
+}
+
+/* ---- a replica that is throttled ---- */
+
+static void reassign(struct promoting *m, const char *target)
+{
+    struct script_topic t = {.name = m->topic, .partitions = 1};
+
+    for (; target[t.replicas] != 0; t.replicas++) {
+        t.brokers[t.replicas] = target[t.replicas] - '0';
+    }
+    script_reassign(m->client, &t);
+    for (int i = 0; i < 10 * BROKERS; i++) { /* while the reports are stale */
+        (void)isr_on(m, i % BROKERS);
+    }
+}
+
+static void begin_throttled(struct promoting *m)
+{
+    m->topic = "moved";
+    m->is_slow = true;
+    m->client = script_client_begin(&m->stage);
+    script_sleep(m->client, SETTLE_US);
+    script_set_broker_config(m->client, SLOW, "follower.replication.throttled.rate", "1");
+    script_create(m->client, &(struct script_topic){"moved",
+                                                    1,
+                                                    {0, 1, 2},
+                                                    3,
+                                                    {"follower.replication.throttled.replicas",
+                                                     "0:5", m->has_dedup ? "weir.queue" : NULL,
+                                                     "true", "weir.queue.dedup.ms", "60000"}});
+    for (int i = 0; i < 30; i++) {
+        const struct script_batch b = {"moved", 0, -1, 100, 1};
+
+        SCENARIO_CHECK(script_produce(m->client, 0, &b).error == KAFKA_NONE, "no record");
+    }
+}
+
+SCENARIO(promotion_never_lists_a_throttled_replica, SIM_FEW_SEEDS)
+{
+    struct promoting m = {.stage = {.run = run, .count = BROKERS}};
+
+    begin_throttled(&m);
+    reassign(&m, "035");
+    await(&m, WITH_FAST);
+    reassign(&m, "053"); /* the learner takes the position of the voter */
+    await(&m, WITH_FAST);
+    reassign(&m, "012");
+    await(&m, ORIGINALS);
+    reassign(&m, "350");
+    await(&m, WITH_FAST);
+    cluster_stage_stop(&m.stage, 0);
+    takeover_power_on(&m.stage, 0);
+    await(&m, WITH_FAST);
+    SCENARIO_CHECK(script_leader(m.client, "moved", 0) == FAST, "the new replica does not lead");
+    reassign(&m, "045");
+    await(&m, WITH_FAST | 1 << OTHER);
+    m.is_slow = false;
+    script_set_broker_config(m.client, SLOW, "follower.replication.throttled.rate", "1000000");
+    await(&m, 1 | 1 << OTHER | 1 << SLOW);
+    script_client_end(m.client);
+}
+
+SCENARIO(promotion_is_off_below_level_8_and_with_deduplication, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {"weir.feature.level.max", "7", NULL};
+    struct promoting m = {
+        .stage = {.run = run, .count = BROKERS, .settings = run->seed % 2 ? settings : NULL},
+        .has_dedup = run->seed % 2 == 0};
+
+    begin_throttled(&m);
+    reassign(&m, "035");
+    script_sleep(m.client, 2 * SETTLE_US);
+    await(&m, ORIGINALS);
+    script_client_end(m.client);
+}
+
+/* Brokers 0, 1 and 5 are a majority of the old and of the new replicas, but 2, 3 and 4 can elect another leader. */
+SCENARIO(promotion_is_considered_by_a_checkpoint, SIM_FEW_SEEDS)
+{
+    struct promoting m = {.stage = {.run = run, .count = BROKERS}};
+
+    begin_throttled(&m);
+    reassign(&m, "01345");
+    await(&m, WITH_FAST | 1 << OTHER);
+    struct core *c = node_core(m.stage.brokers[0].node, 0);
+    struct cut_checkpoint_response_replica leads = {.topic_id = script_topic_id(m.client, "moved")},
+                                           follows = {.topic_id = leads.topic_id, .end_offset = -1};
+    const struct cut_report reports[] = {{0, {.replicas = {&leads, 1}}},
+                                         {1, {.replicas = {&follows, 1}}},
+                                         {SLOW, {.replicas = {&follows, 1}}}};
+    const enum err e = cut_ends_write(
+        c, &(struct cut_ends){c->image, reports, COUNT_OF(reports), run->arena}, NULL);
+
+    SCENARIO_CHECK(e == ERR_AGAIN && strstr(err_cause(e), " of moved ") != NULL, "%s",
+                   err_cause(e));
+    script_client_end(m.client);
+}
