@@ -245,20 +245,14 @@ static void merge_uncommitted(struct merge *m, struct saved_position p,
 {
     const struct later_positions *from = m->from;
 
-    if (partition_count == 0 || from->wants_uncommitted == NULL) {
-        return;
-    }
-    const bool wants_all = from->wants_uncommitted(from->context, &p);
-
-    if (!wants_all && from->wants_partition == NULL) {
+    if (partition_count == 0 || from->wants_uncommitted == NULL ||
+        !from->wants_uncommitted(from->context, &p)) {
         return;
     }
     const struct saved_groups_offsets all = saved_groups_offsets_new(from->arena, partition_count);
 
-    for (p.partition = 0; p.partition < all.len; p.partition++) {
-        all.at[p.partition] = (struct saved_groups_offset){
-            .partition = p.partition,
-            .offset = wants_all || from->wants_partition(from->context, &p) ? 0 : -1};
+    for (int32_t i = 0; i < all.len; i++) {
+        all.at[i] = (struct saved_groups_offset){.partition = i};
     }
     MERGE(m, p, to->offsets, all, offset_order, merge_offset);
 }

@@ -27,8 +27,6 @@ struct later_positions {
     bool (*wants_uncommitted)(void *context, const struct saved_position *p);
     void *context;
     struct arena *arena; /* is reset after each section */
-    /* May be NULL. Where wants_uncommitted() says no: should it get one in this partition anyway? */
-    bool (*wants_partition)(void *context, const struct saved_position *p);
 };
 
 /* Adds the positions that only a later checkpoint of the same cluster has. After a failure `cp` is unchanged. */

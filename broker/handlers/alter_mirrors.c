@@ -395,8 +395,8 @@ static const struct link_record *find_or_create_link(struct metadata *m, struct 
     return created;
 }
 
-/* Is this a failover that could interrupt the application of a checkpoint to its topics? */
-static bool needs_checkpoint(const struct alteration *a)
+/* Is this a failover that must wait for the positions of the groups in its topics? */
+static bool needs_positions(const struct alteration *a)
 {
     const struct image *draft = metadata_draft(a->metadata);
 
@@ -405,9 +405,11 @@ static bool needs_checkpoint(const struct alteration *a)
     }
     for (int32_t i = 0; i < a->in->topics.len; i++) {
         const struct image_topic *topic = access_checked_topic(draft, a->in->topics.at[i].name);
+        const struct mirror_record *mirror = topic == NULL ? NULL : image_mirror(draft, topic->id);
 
-        if (topic != NULL && mirror_rewind_point(draft, topic->id, 0).end >= 0 &&
-            !mirror_is_truncating(image_mirror(draft, topic->id))) {
+        if (mirror != NULL && !mirror_is_writable(mirror) && !mirror_is_truncating(mirror) &&
+            (image_link_checkpoint(draft, a->link->link_id) == NULL ||
+             mirror_rewind_point(draft, topic->id, 0).end >= 0)) {
             return true;
         }
     }
@@ -442,7 +444,7 @@ static bool alter_checkpoint(struct alteration *a, struct link_change *c)
                            BYTES("A consistent failover is truncating the topics, which needs the "
                                  "brokers that led their partitions."));
     } else {
-        return !needs_checkpoint(a) || link_change_is_applied(a->metadata, c, a->link);
+        return !needs_positions(a) || link_change_is_applied(a->metadata, c, a->link);
     }
     return false;
 }

@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/topic_plan.h"
+#include "broker/links/failover_notes.h"
 #include "broker/links/link_change.h"
 #include "broker/security/owner.h"
 
@@ -51,6 +52,8 @@ static void decide_create_link(struct metadata *m, struct link_change *c)
             arena_format(c->rq->arena, "A cluster can have at most %d links.", LINK_COUNT_MAX));
     } else if (!c->rq->arena->exhausted) {
         link.created_ms = metadata_core(m)->wall_ms;
+        link.failover_notes =
+            image_allows(draft, FEATURE_LEVEL_8) ? FAILOVER_NOTES_HEAD : BYTES("");
         metadata_put_record(m, &link_record_message, &link);
     }
 }

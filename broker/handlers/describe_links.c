@@ -188,7 +188,7 @@ static void describe_steps(const struct description *d)
     const struct link_status_response *task = d->status.task;
     const bool shows_notes = access_whole_cluster(d->rq, ACL_ALTER);
 
-    if (task == NULL && shows_notes && d->link->failover_notes.len > 0 &&
+    if (task == NULL && shows_notes && d->link->failover_notes.len > FAILOVER_NOTES_HEAD.len &&
         !link_skips_step(d->link, &link_sync_offsets)) {
         describe_stored_notes(d);
         return;

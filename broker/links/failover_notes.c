@@ -9,7 +9,11 @@
 
 #include <stdlib.h>
 
-enum { COMPARISON_BYTES_MAX = 16 << 20 };
+enum {
+    COMPARISON_BYTES_MAX = 16 << 20,
+    UNCOMMITTED_NOTES_MAX = 60, /* leaves room for the other notes */
+    GROUP_BYTES_MAX = 200,      /* longer names are cut */
+};
 
 static bool next_note(struct bytes *rest, struct bytes *note)
 {
@@ -26,16 +30,60 @@ void failover_notes_uncommitted(struct step_report *to, struct bytes group, stru
                                 int32_t *count)
 {
     if (*count < UNCOMMITTED_NOTES_MAX) {
-        step_report_note(to,
-                         LINK_NOTE_UNCOMMITTED
-                         "group %.*s" LINK_NOTE_IN_TOPIC
-                         "%.*s, or in a part of it. Without an offset here, it skips records "
-                         "unless it has auto.offset.reset=earliest.",
-                         BYTES_ARG(bytes_slice(group, 0, LINK_NOTE_GROUP_BYTES)), BYTES_ARG(topic));
+        step_report_note(
+            to,
+            LINK_NOTE_UNCOMMITTED
+            "group %.*s in topic %.*s, or in a part of it. After a failover the group reads those "
+            "partitions from their start, unless you set its offsets here.",
+            BYTES_ARG(bytes_slice(group, 0, GROUP_BYTES_MAX)), BYTES_ARG(topic));
     } else if (*count == UNCOMMITTED_NOTES_MAX) {
-        step_report_note(to, LINK_NOTE_UNCOMMITTED "more groups or topics than it can list.");
+        step_report_note(to, LINK_NOTE_UNCOMMITTED
+                         "more groups than are listed here. They read from the start too.");
     }
     ++*count;
+}
+
+/* A note that stops a failover replaces the last one of a full report. */
+static void make_room(struct step_report *r)
+{
+    if (r->note_count == LINK_NOTES_MAX) {
+        do {
+            r->notes.len--;
+        } while (r->notes.at[r->notes.len - 1] != '\0');
+        r->note_count--;
+        r->notes_omitted++;
+    }
+}
+
+void failover_notes_unknown(struct step_report *to, struct bytes group, int32_t count)
+{
+    make_room(to);
+    step_report_note(
+        to,
+        LINK_NOTE_UNKNOWN_TOPICS
+        "group %.*s%s. Where it lacks a commit, it could skip records after a failover.",
+        BYTES_ARG(bytes_slice(group, 0, GROUP_BYTES_MAX)), count > 1 ? ", among others" : "");
+}
+
+void failover_notes_load(struct step_report *to, const struct link_record *link)
+{
+    if (link->ended) {
+        return;
+    }
+    if (!bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD)) {
+        step_report_note(to, LINK_NOTE_UNREAD " until it has read them on the source.");
+    }
+    failover_notes_add(to, link->failover_notes);
+}
+
+bool failover_notes_allow_failover(const struct link_record *link)
+{
+    bool allows = bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD);
+
+    for (struct bytes rest = link->failover_notes, note; allows && next_note(&rest, &note);) {
+        allows = !link_note_stops_failover(note);
+    }
+    return allows;
 }
 
 void failover_notes_add(struct step_report *to, struct bytes notes)
@@ -44,10 +92,13 @@ void failover_notes_add(struct step_report *to, struct bytes notes)
         struct bytes known = buf_view(&to->notes), own;
         bool is_wanted = bytes_starts_with(note, BYTES(LINK_NOTE_EXPIRING)) ||
                          bytes_starts_with(note, BYTES(LINK_NOTE_UNCOMMITTED)) ||
-                         bytes_starts_with(note, BYTES(LINK_NOTE_UNKNOWN_TOPICS));
+                         link_note_stops_failover(note);
 
         while (is_wanted && next_note(&known, &own)) {
             is_wanted = !bytes_equal(own, note);
+        }
+        if (is_wanted && link_note_stops_failover(note)) {
+            make_room(to);
         }
         if (is_wanted) {
             step_report_note(to, "%.*s", BYTES_ARG(note));
@@ -63,13 +114,14 @@ struct bytes failover_notes_of(const struct step_report *report, struct arena *a
     failover_notes_add(&kept, buf_view(&report->notes));
     arena->exhausted |= kept.notes_omitted > 0;
     const struct string_array all = step_report_notes(&kept, arena);
-    uint8_t *text = all.len == 0 ? NULL : arena_alloc(arena, kept.notes.len);
-    size_t len = 0;
+    size_t len = FAILOVER_NOTES_HEAD.len;
+    uint8_t *text = all.len == 0 ? NULL : arena_alloc(arena, len + kept.notes.len);
 
     step_report_deinit(&kept);
     if (text == NULL || arena->exhausted) {
-        return BYTES("");
+        return FAILOVER_NOTES_HEAD;
     }
+    memcpy(text, FAILOVER_NOTES_HEAD.at, len);
     /* Groups finish in any order, and that alone must not change the record. */
     qsort(all.at, (size_t)all.len, sizeof(*all.at), sort_compare_bytes);
     for (int32_t i = 0; i < all.len; i++) {
@@ -85,7 +137,7 @@ struct string_array failover_notes_list(const struct link_record *link, struct a
     struct step_report stored;
 
     step_report_init(&stored);
-    failover_notes_add(&stored, link->ended ? BYTES("") : link->failover_notes);
+    failover_notes_load(&stored, link);
     const struct string_array notes = step_report_notes(&stored, arena);
 
     step_report_deinit(&stored);

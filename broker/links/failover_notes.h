@@ -8,16 +8,23 @@
 #include "broker/image/cluster_links.h"
 #include "broker/links/step_report.h"
 
-enum { UNCOMMITTED_NOTES_MAX = 60 }; /* leaves room for the other notes */
+/* Begins the stored notes. A record without it says nothing about the source's groups. */
+#define FAILOVER_NOTES_HEAD BYTES("2\0")
 
 /* Notes that the group lacks a commit in the topic. *count starts at 0; after the maximum, one note says that there are more. */
 void failover_notes_uncommitted(struct step_report *to, struct bytes group, struct bytes topic,
                                 int32_t *count);
+/* Notes that the source has not said what `count` groups read, of which this is one. */
+void failover_notes_unknown(struct step_report *to, struct bytes group, int32_t count);
+/* Adds the stored notes, or one that says that there are none. An ended link has none. */
+void failover_notes_load(struct step_report *to, const struct link_record *link);
+/* Do the stored notes show that the topics of all running groups were known? */
+bool failover_notes_allow_failover(const struct link_record *link);
 /* Adds the failover notes among `notes` that the report lacks. */
 void failover_notes_add(struct step_report *to, struct bytes notes);
 /* Returns the report's failover notes for a record. The caller checks the arena. */
 struct bytes failover_notes_of(const struct step_report *report, struct arena *arena);
-/* Copies the stored notes. An ended link has none. */
+/* Copies what failover_notes_load() adds. */
 struct string_array failover_notes_list(const struct link_record *link, struct arena *arena);
 /* Do the records differ in their notes, and in nothing else? False if out of memory. */
 bool failover_notes_are_only_change(const struct link_record *old, const struct link_record *now);

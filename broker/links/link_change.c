@@ -7,12 +7,14 @@
 
 #include "base/err_explain.h"
 #include "broker/image/link_checkpoints.h"
+#include "broker/links/failover_notes.h"
 #include "broker/links/link_filter.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/status_query.h"
 #include "broker/metadata/schema_records.h"
 #include "broker/outbound/outbound_settings.h"
 #include "broker/security/audit_change.h"
+#include "protocol/link_notes.h"
 #include "schema/apis.h"
 #include "schema/link_status.h"
 
@@ -127,7 +129,7 @@ struct bytes link_check(const struct image *image, const struct link_record *lin
     return arena->exhausted ? BYTES("The broker is out of memory.") : why;
 }
 
-/* ---- waiting until the checkpoint is applied ---- */
+/* ---- waiting until the groups are ready for a failover ---- */
 
 static void submit(struct link_change *c);
 static void ask_task(struct task *t);
@@ -136,16 +138,37 @@ static void ask_again(struct checkpoint_wait *w)
 {
     struct link_change *c = w->change;
 
-    if (!task_retry(&w->task, APPLY_POLL_US, ask_task)) {
+    if (task_retry(&w->task, APPLY_POLL_US, ask_task)) {
+        return;
+    }
+    if (image_link_checkpoint(w->task.core->image, c->link_id) == NULL) {
+        link_change_refuse(
+            c, KAFKA_POLICY_VIOLATION,
+            BYTES("Nothing was changed, because the link cannot tell which groups lack a commit "
+                  "and could skip records. " LINK_UNKNOWN_GROUPS_ADVICE));
+    } else {
         link_change_refuse(c, KAFKA_REQUEST_TIMED_OUT,
                            BYTES("Nothing was changed, because some groups or queues are not at "
                                  "the link's checkpoint yet. See `weir link status` and try again, "
                                  "or accept that with `weir link failover --force`."));
-        if (c->result_count != NULL) {
-            *c->result_count = 0;
-        }
-        request_release(c->rq);
     }
+    if (c->result_count != NULL) {
+        *c->result_count = 0;
+    }
+    request_release(c->rq);
+}
+
+/* A broker that does not run the task reports no steps. */
+static bool knows_groups(const struct link_status_response *status)
+{
+    for (int32_t i = 0; i < status->steps.len; i++) {
+        for (int32_t k = 0; k < status->steps.at[i].notes.len; k++) {
+            if (link_note_stops_failover(status->steps.at[i].notes.at[k])) {
+                return false;
+            }
+        }
+    }
+    return status->steps.len > 0;
 }
 
 static void task_responded(struct task *t)
@@ -155,7 +178,8 @@ static void task_responded(struct task *t)
         image_link_checkpoint(t->core->image, w->change->link_id);
 
     w->change->applied_revision = t->err == OK ? w->status.applied_revision : 0;
-    if (head == NULL || head->revision == w->change->applied_revision) {
+    w->change->knows_groups = t->err == OK && knows_groups(&w->status);
+    if (head == NULL ? w->change->knows_groups : head->revision == w->change->applied_revision) {
         submit(w->change);
     } else {
         ask_again(w);
@@ -208,7 +232,10 @@ bool link_change_is_applied(const struct metadata *m, struct link_change *c,
         image_link_checkpoint(metadata_draft(m), link->link_id);
 
     c->link_id = link->link_id;
-    c->is_waiting = head != NULL && head->revision != c->applied_revision;
+    c->is_waiting = head != NULL ? head->revision != c->applied_revision
+                                 : !c->knows_groups && !failover_notes_allow_failover(link) &&
+                                       !link_skips_step(link, &link_sync_offsets) &&
+                                       link_count_read_only(metadata_draft(m), link) > 0;
     return !c->is_waiting;
 }
 

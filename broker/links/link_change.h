@@ -27,6 +27,7 @@ struct link_change {
     struct checkpoint_wait *wait;
     struct uuid link_id;
     int64_t applied_revision;
+    bool knows_groups;
 };
 
 /* Copies `c` into the request's arena, and holds the request until the audited change is done. */
@@ -38,8 +39,8 @@ void link_change_refuse(struct link_change *c, enum kafka_error error, struct by
 /* Returns the link from the draft. If there is none, refuses the request and returns NULL. */
 const struct link_record *link_change_find(const struct metadata *m, struct link_change *c,
                                            struct bytes name);
-/* For a failover. Returns false if the link's checkpoint may not be applied completely. decide() must then change nothing: it runs again
- * when the checkpoint is applied, or else the request gets REQUEST_TIMED_OUT. */
+/* For a failover. Returns false if the link's checkpoint may not be applied completely, or without one, if a running group may lack an
+ * offset. decide() must then change nothing: it runs again when that is settled, or else the request is refused. */
 bool link_change_is_applied(const struct metadata *m, struct link_change *c,
                             const struct link_record *link);
 /* Returns the record of a topic that becomes a mirror of the link with this change. */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
+#include "broker/image/link_checkpoints.h"
 #include "broker/links/failover_notes.h"
 #include "broker/links/standby.h"
 
@@ -49,9 +50,9 @@ static bool task_start(struct core *c, const struct link_record *link)
     step_report_init(&t->topics);
     step_report_init(&t->topics_draft);
     link_steps_init(&t->steps, c);
-    if (!link->ended) {
-        failover_notes_add(&link_steps_state(&t->steps, &link_sync_offsets)->report,
-                           link->failover_notes);
+    if (!link_skips_step(link, &link_sync_offsets) &&
+        image_link_checkpoint(c->image, link->link_id) == NULL) {
+        failover_notes_load(&link_steps_state(&t->steps, &link_sync_offsets)->report, link);
     }
     link_round_init(&t->local_round, t, local_round_start);
     link_round_init(&t->source_round, t, source_round_start);

@@ -54,15 +54,6 @@ static uint64_t hash_of(struct bytes group, const struct group_position *p)
     return bytes_hash((struct bytes){(const uint8_t *)numbers, sizeof(numbers)}, hash);
 }
 
-/* Looks for partitions where the running consumers have no commit, and ends. */
-static void check_consumers(struct group_sync *g, int32_t topic_count)
-{
-    for (int32_t i = 0; i < topic_count; i++) {
-        group_sync_check_commits(g, g->fetched.groups.at->topics.at[i].name);
-    }
-    group_sync_check_subscriptions(g);
-}
-
 static void end_reading(struct group_sync *g, int32_t topic_count)
 {
     struct task *t = &g->step.task;
@@ -75,12 +66,13 @@ static void end_reading(struct group_sync *g, int32_t topic_count)
     }
     group_positions_sort(g->group->read);
     g->group->is_gone = g->group->coordinator < 0 && topic_count <= 0 && task_failure(t) == NULL;
+    g->group->is_read = task_failure(t) == NULL;
     g->reading->count += g->has_offsets;
     if (g->group->consumers == CONSUMERS_NONE || g->group->is_share ||
         g->step.context->is_dry_run || task_failure(t) != NULL) {
         group_sync_end(t);
     } else {
-        check_consumers(g, topic_count);
+        group_sync_check_subscriptions(g);
     }
 }
 

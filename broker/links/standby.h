@@ -58,7 +58,8 @@ struct standby {
     enum standby_mode mode;
     struct link_filter filter;
     uint64_t pause_us;
-    uint64_t final_us; /* a promotion waits for a checkpoint from this time on; 0: none does */
+    uint64_t final_us;   /* a promotion waits for a checkpoint from this time on; 0: none does */
+    bool ends_promotion; /* from standby_poll_final() until that source round ends */
 
     /* Fetching. */
     struct outbound *source; /* NULL until needed */
@@ -81,7 +82,6 @@ struct standby {
     struct request_time confirmed; /* of the newest checkpoint that equals that head */
     uint64_t stored_us;
     uint64_t amended_us;    /* requested.us at the last search for new groups */
-    struct buf uncommitted; /* standby_positions.c: since when groups read topics without offsets */
     uint64_t fetched_us;    /* when the last checkpoint arrived, or the task began */
     uint64_t kept_until_us; /* a failover waits, so the stored checkpoint stays */
 
@@ -154,7 +154,7 @@ bool standby_choose(struct standby *s);
 
 /* Adds the groups that have a position only in the newest checkpoint. `cp` is that of s->copied. */
 enum err standby_add_new_groups(struct standby *s, struct cluster_checkpoint *cp);
-/* Names in s->draft the running groups that lack an offset in s->loaded. It needs no reports. */
+/* Names in s->draft the running groups that s->loaded makes read old records. It needs no reports. */
 enum err standby_note_uncommitted(struct standby *s);
 /* Lowers `unread` in s->copied to the positions in `cp`. */
 enum err standby_note_unread(struct standby *s, const struct cluster_checkpoint *cp);

@@ -2,24 +2,15 @@
  *
  * A group that begins after the stored checkpoint would start where its reset policy says, which by default skips all records. Where it
  * began is unknown, so it is added to that checkpoint with the mirror's first offset. So is a group that reads a partition and has not
- * committed there yet. After a while that ends: the group never commits or the partition is idle, and old records must not repeat.
- * From then on the group is named, and keeps that offset only in partitions that have no old records.
+ * committed there yet. These offsets are stored in advance, so they hold however the failover is requested.
  */
 #include "broker/links/standby.h"
 
-#include "base/sort.h"
 #include "broker/checkpoint/positions.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/links/failover_notes.h"
 
 #include <stdlib.h>
-
-enum { UNCOMMITTED_INTERVALS = 60 }; /* by default as long as max.poll.interval.ms */
-
-struct uncommitted {
-    int64_t hash; /* of the group and the topic; the first member, for sort_compare_i64() */
-    uint64_t since_us;
-};
 
 struct source_index {
     struct uuid source_id;
@@ -32,7 +23,6 @@ struct position_search {
     struct source_index *sources; /* of the read-only mirrors, sorted */
     size_t count;
     uint64_t hash;
-    struct buf uncommitted;
 };
 
 static int source_order(const void *a, const void *b)
@@ -110,43 +100,14 @@ static int64_t start_of(void *search, const struct saved_position *p)
                p->partition >= 0 && p->partition < starts.len ? starts.at[p->partition] : 0);
 }
 
-/* A promotion is like a restart of the consumers on the source, where their reset policy would decide too. */
+/* A promotion is like a restart of the consumers on the source, where their reset policy would decide too. While it still waits for
+ * records, it can turn into a failover. */
 static bool wants_uncommitted(void *search, const struct saved_position *p)
 {
-    struct position_search *x = search;
+    const struct position_search *x = search;
     const struct reported_mirror *m = mirror_of(x, p);
-    const struct buf *known = &x->standby->uncommitted;
-    const uint64_t now_us = x->standby->round.task.core->now_us;
 
-    if (m == NULL) {
-        return false;
-    }
-    struct uncommitted u = {
-        (int64_t)bytes_hash(p->group,
-                            bytes_hash(m->topic->name, (uint64_t)m->topic->partition_count)),
-        now_us};
-    const struct uncommitted *old = known->len == 0 ? NULL
-                                                    : bsearch(&u, known->at, known->len / sizeof(u),
-                                                              sizeof(u), sort_compare_i64);
-
-    u.since_us = old != NULL ? old->since_us : now_us;
-    x->arena.exhausted |=
-        buf_add(&x->uncommitted, (struct bytes){(const uint8_t *)&u, sizeof(u)}) != OK;
-    return now_us - u.since_us < UNCOMMITTED_INTERVALS * x->standby->round.parent->interval_us &&
-           m->record->state != MIRROR_PROMOTING;
-}
-
-static bool is_empty(void *search, const struct saved_position *p)
-{
-    const struct standby *s = ((const struct position_search *)search)->standby;
-    const struct reported_mirror *m = mirror_of(search, p);
-
-    if (m == NULL || s->copied.index < 0 || m->record->state == MIRROR_PROMOTING) {
-        return false;
-    }
-    const struct mirror_checkpoint_record *r = &s->copied.topics[m - s->round.status.mirrors];
-
-    return p->partition >= r->ends.len || r->ends.at[p->partition] <= r->starts.at[p->partition];
+    return m != NULL && !(m->record->state == MIRROR_PROMOTING && x->standby->ends_promotion);
 }
 
 enum err standby_add_new_groups(struct standby *s, struct cluster_checkpoint *cp)
@@ -154,24 +115,29 @@ enum err standby_add_new_groups(struct standby *s, struct cluster_checkpoint *cp
     struct position_search x;
     struct arena scratch;
     const struct later_positions from = {&s->fetch.newest, start_of, wants_uncommitted, &x,
-                                         &scratch,         is_empty};
+                                         &scratch};
 
     begin_search(&x, s, false);
     arena_init(&scratch, x.arena.bytes_max);
     scratch.account = x.arena.account;
-    buf_init(&x.uncommitted, CLUSTER_CHECKPOINT_BYTES_MAX);
     const enum err e = end_search(&x, checkpoint_add_positions(s->round.task.core, cp, &from));
 
     arena_deinit(&scratch);
-    if (x.uncommitted.len > 0) {
-        qsort(x.uncommitted.at, x.uncommitted.len / sizeof(struct uncommitted),
-              sizeof(struct uncommitted), sort_compare_i64);
-    }
-    buf_deinit(e == OK ? &s->uncommitted : &x.uncommitted);
-    if (e == OK) {
-        s->uncommitted = x.uncommitted;
-    }
     return e;
+}
+
+/* Is the group at the start of a partition that has records? */
+static bool reads_all(const struct mirror_checkpoint_record *r, const struct saved_groups_topic *t)
+{
+    for (int32_t i = 0; r != NULL && i < t->offsets.len; i++) {
+        const struct saved_groups_offset *o = &t->offsets.at[i];
+
+        if (o->partition < r->ends.len && o->offset <= r->starts.at[o->partition] &&
+            o->offset < r->ends.at[o->partition]) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void note_group(struct position_search *x, const struct saved_groups_group *g,
@@ -180,10 +146,10 @@ static void note_group(struct position_search *x, const struct saved_groups_grou
     for (int32_t i = 0; g->share_epoch < 0 && i < g->topics.len; i++) {
         const struct saved_groups_topic *t = &g->topics.at[i];
         const struct saved_position p = {.group = g->group_id, .topic_id = t->topic_id};
-        const struct reported_mirror *m =
-            t->offsets.len < t->partition_count ? mirror_of(x, &p) : NULL;
+        const struct reported_mirror *m = t->partition_count > 0 ? mirror_of(x, &p) : NULL;
 
-        if (m != NULL) {
+        if (m != NULL &&
+            reads_all(image_mirror_checkpoint(x->standby->round.image, m->topic->id), t)) {
             failover_notes_uncommitted(&x->standby->draft, g->group_id, m->topic->name, count);
         }
     }
@@ -231,12 +197,20 @@ enum err standby_note_unread(struct standby *s, const struct cluster_checkpoint 
     return end_search(&x, checkpoint_each_position(cp, &x.arena, note_unread, &x));
 }
 
+/* The mirror's first offset skips nothing, so it needs no output. */
+static bool has_progress(const struct reported_mirror *m, const struct saved_position *p)
+{
+    const struct link_status_response_partition *status = m->partitions[p->partition].status;
+
+    return p->is_share || status == NULL || p->offset > status->start_offset;
+}
+
 static void hash_promoted(void *search, const struct saved_position *p)
 {
     struct position_search *x = search;
     const struct reported_mirror *m = mirror_of(x, p);
 
-    if (m != NULL && m->record->state == MIRROR_PROMOTING) {
+    if (m != NULL && m->record->state == MIRROR_PROMOTING && has_progress(m, p)) {
         const int64_t numbers[] = {m - x->standby->round.status.mirrors, p->partition, p->offset};
 
         x->hash += bytes_hash((struct bytes){(const uint8_t *)numbers, sizeof(numbers)},

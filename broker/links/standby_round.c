@@ -468,7 +468,6 @@ void standby_init(struct standby *s, struct link_task *t)
         step_report_init(&s->parts[i].report);
     }
     s->stored_us = s->fetched_us = t->core->now_us;
-    buf_init(&s->uncommitted, CLUSTER_CHECKPOINT_BYTES_MAX);
     state_of(s, &link_checkpoint)->is_replaced = true;
     set_mode(s, STANDBY_UNDECIDED);
 }
@@ -477,7 +476,6 @@ void standby_deinit(struct standby *s)
 {
     cancel(s, LINK_IDLE);
     link_round_deinit(&s->round);
-    buf_deinit(&s->uncommitted);
     disconnect(s);
     standby_drop_pending(s, s->pending_count);
     checkpoint_fetch_deinit(&s->fetch);
@@ -510,6 +508,7 @@ enum standby_final standby_poll_final(struct standby *s)
     }
     if (s->final_us == 0) {
         s->final_us = now_us + 1;
+        s->ends_promotion = true;
         link_round_wake(&s->round);
     }
     if (s->tried_us >= s->final_us) {

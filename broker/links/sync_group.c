@@ -122,6 +122,9 @@ static int64_t offset_to_store(struct group_sync *g, const struct link_topic *to
                   BYTES_ARG(topic->name));
     }
     g->lacks_end |= end < 0;
+    if (p->is_uncommitted) { /* the start may have moved while the reading was held */
+        return topic->local_starts == NULL ? -1 : MIN(topic->local_starts[p->partition], end);
+    }
     return MIN(g->is_interim ? p->interim : p->offset, end);
 }
 
@@ -197,10 +200,12 @@ static void store_checked(struct task *t)
         g->send = group_sync_end;
     } else if (g->group->is_gone) {
         g->send = g->group->is_share ? describe_deleted : delete_offsets;
+    } else if (is_final && g->has_extra && task_failure(t) == NULL) {
+        g->send = delete_offsets;
     } else {
-        g->send = g->group->is_share ? describe_locally : commit;
+        g->send = !has_offsets ? group_sync_end : g->group->is_share ? describe_locally : commit;
     }
-    task_sleep(&g->step.task, 0, has_offsets || g->group->is_gone ? g->send : group_sync_end);
+    task_sleep(&g->step.task, 0, g->send);
 }
 
 static void store(struct group_sync *g)
@@ -208,10 +213,18 @@ static void store(struct group_sync *g)
     group_sync_check_finished(g, store_checked);
 }
 
+/* A promotion is like a restart of the consumers on the source, so it deletes the first offsets that were stored for a failover. */
 void group_sync_store(struct group_sync *g)
 {
-    g->is_interim = false;
-    store(g);
+    const struct step_context *context = g->step.context;
+
+    g->is_interim = g->has_extra = false;
+    if (context->is_final && g->group->is_read && g->group->was_copied && !g->group->is_share &&
+        image_allows(context->image, FEATURE_LEVEL_7)) {
+        group_sync_compare(g, store_checked);
+    } else {
+        store(g);
+    }
 }
 
 static void store_compared(struct task *t)
@@ -510,7 +523,7 @@ static void altered(struct task *t)
     group_sync_end_locally(g, error);
 }
 
-/* ---- groups that the source has deleted ---- */
+/* ---- groups and offsets that the source lacks ---- */
 
 static void end_deletion(struct group_sync *g, enum kafka_error error)
 {
@@ -593,9 +606,38 @@ static void describe_deleted(struct task *t)
 static void offsets_deleted(struct task *t)
 {
     struct group_sync *g = group_sync_of(t);
+    const enum kafka_error error = g->imported.results.len == 1 ? g->imported.results.at->error_code
+                                                                : KAFKA_UNKNOWN_SERVER_ERROR;
 
-    end_deletion(g, g->imported.results.len == 1 ? g->imported.results.at->error_code
-                                                 : KAFKA_UNKNOWN_SERVER_ERROR);
+    if (g->group->is_gone) {
+        end_deletion(g, error);
+    } else if (error == KAFKA_NONE || means_active(error)) {
+        g->send = g->commit.topics.len > 0 ? commit : group_sync_end;
+        g->send(t);
+    } else {
+        group_sync_end_locally(g, error);
+    }
+}
+
+static struct import_groups_request_topics planned_topics(const struct group_sync *g)
+{
+    struct arena *arena = g->step.task.arena;
+    const struct import_groups_request_topics all =
+        import_groups_request_topics_new(arena, g->commit.topics.len);
+
+    for (int32_t i = 0; i < all.len; i++) {
+        const struct offset_commit_request_partitions from = g->commit.topics.at[i].partitions;
+
+        all.at[i].topic_id = g->commit.topics.at[i].topic_id;
+        all.at[i].offsets = import_groups_request_offsets_new(arena, from.len);
+        for (int32_t k = 0; k < all.at[i].offsets.len; k++) {
+            all.at[i].offsets.at[k] =
+                (struct import_groups_request_offset){.partition = from.at[k].partition_index,
+                                                      .offset = from.at[k].committed_offset,
+                                                      .metadata = from.at[k].committed_metadata};
+        }
+    }
+    return all;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -603,7 +645,7 @@ static int compare_ids(const void *a, const void *b)
     return uuid_compare(*(const struct uuid *)a, *(const struct uuid *)b);
 }
 
-/* Importing a group without offsets makes its coordinator delete those that a link has written. */
+/* Importing g->commit makes the coordinator delete the other offsets that a link has written. */
 static void delete_offsets(struct task *t)
 {
     struct group_sync *g = group_sync_of(t);
@@ -613,6 +655,8 @@ static void delete_offsets(struct task *t)
         .taken_ms = g->reading->read_ms, .follows = true, .groups = {&group, 1}};
 
     arena_reset(t->arena);
+    plan_commit(g);
+    group.topics = planned_topics(g);
     in.scope = uuid_array_new(t->arena, context->topic_count);
     for (int32_t i = 0; i < in.scope.len; i++) {
         in.scope.at[i] = context->topics[i].local->id;

@@ -13,14 +13,12 @@
 #include "broker/links/failover_notes.h"
 #include "broker/links/offset_sync.h"
 #include "protocol/acl.h"
-#include "protocol/link_notes.h"
 #include "schema/apis.h"
 
 enum {
     GROUP_MEMORY_PART = 32,                 /* each group may use 1/32 of the step's memory */
     COORDINATOR_WAIT_US = 5000 * US_PER_MS, /* for all groups together */
     CHECKS_PER_READING = 3, /* in the round of the reading; later rounds check once */
-    UNKNOWN_NOTES_MAX = 20, /* leaves room for the other notes */
     CHECK_PAUSE_US = 100 * US_PER_MS,
     HANGING_S = 15 * 60, /* the default of transaction.max.timeout.ms */
     SUSPECT_S = 60, /* for a transaction with old records, whose timestamps may be event times */
@@ -264,10 +262,34 @@ static void interim_stored(struct task *t)
     }
 }
 
+static struct step_report *report_of(struct step_context *context)
+{
+    return &CONTAINER_OF(context, struct link_steps, context)->report;
+}
+
+/* Names each topic in which the group would read old records. */
+static void note_group(struct step_context *context, const struct source_group *g, int32_t *count)
+{
+    const struct link_topic *named = NULL;
+
+    for (int32_t i = 0; i < g->read.len; i++) {
+        const struct group_position *p = &g->read.at[i];
+        const struct image_topic *local =
+            p->is_uncommitted ? image_topic_by_id(context->image, p->topic_id) : NULL;
+        const struct link_topic *t = local == NULL ? NULL : step_find_mirror(context, local->name);
+
+        if (t != NULL && t != named && t->local_ends[p->partition] > p->offset) {
+            failover_notes_uncommitted(report_of(context), g->id, t->name, count);
+            named = t;
+        }
+    }
+}
+
 /* With a checkpoint, standby_positions.c does that. */
 static void note_uncommitted(struct step_context *context, const struct source_groups *groups)
 {
     int32_t count = 0, unknown = 0;
+    struct bytes example = BYTES("");
 
     if (image_link_checkpoint(context->core->image, context->link->link_id) != NULL) {
         return;
@@ -275,26 +297,13 @@ static void note_uncommitted(struct step_context *context, const struct source_g
     for (int32_t i = 0; i < groups->all.len; i++) {
         const struct source_group *g = &groups->all.at[i];
 
-        for (int32_t k = 0; k < g->uncommitted.len; k++) {
-            const struct image_topic *topic =
-                image_topic_by_id(context->image, g->uncommitted.at[k]);
-
-            if (topic != NULL) {
-                failover_notes_uncommitted(
-                    &CONTAINER_OF(context, struct link_steps, context)->report, g->id, topic->name,
-                    &count);
-            }
-        }
-        if (g->has_unknown_topics && ++unknown <= UNKNOWN_NOTES_MAX) {
-            step_note(context,
-                      LINK_NOTE_UNKNOWN_TOPICS
-                      "group %.*s. In any without a commit it would skip records here, "
-                      "unless it has auto.offset.reset=earliest.",
-                      SOURCE_TEXT(g->id));
+        note_group(context, g, &count);
+        if (g->consumers != CONSUMERS_NONE && !g->is_share && !g->knows_topics) {
+            example = unknown++ == 0 ? g->id : example;
         }
     }
-    if (unknown > UNKNOWN_NOTES_MAX) {
-        step_note(context, LINK_NOTE_UNKNOWN_TOPICS "%d more groups.", unknown - UNKNOWN_NOTES_MAX);
+    if (unknown > 0) {
+        failover_notes_unknown(report_of(context), example, unknown);
     }
 }
 

@@ -1,43 +1,30 @@
-/* broker/links/uncommitted_group.c: asks the source which topics a running consumer group reads, to find those without a commit.
+/* broker/links/uncommitted_group.c: gives a running consumer group the mirror's first offset where it reads without a commit.
  *
- * Each group protocol has its own request for that.
+ * Otherwise its reset policy could skip records after a failover. Each group protocol has its own request for the topics.
  */
 #include "broker/links/sync_group.h"
 
+#include "base/sort.h"
 #include "broker/coordinators/groups/consumer/consumer_protocol.h"
-#include "broker/links/failover_notes.h"
 #include "schema/apis.h"
 
-void group_sync_check_commits(struct group_sync *g, struct bytes topic)
-{
-    const struct link_topic *t = step_find_mirror(g->step.context, topic);
-
-    if (t == NULL || t->local_ends == NULL || t->local_starts == NULL) {
-        return;
-    }
-    for (int32_t i = 0; i < g->group->uncommitted.len; i++) {
-        if (i == UNCOMMITTED_NOTES_MAX || uuid_equal(g->group->uncommitted.at[i], t->local->id)) {
-            return;
-        }
-    }
-    for (int32_t i = 0; i < t->local->partition_count; i++) {
-        if (t->local_ends[i] > MAX(t->local_starts[i], 0) &&
-            group_positions_find(g->group->read, t->local->id, i) == NULL) {
-            (void)ARRAY_APPEND(&g->reading->arena, g->group->uncommitted.at,
-                               g->group->uncommitted.len, g->group->uncommitted.capacity,
-                               t->local->id);
-            return;
-        }
-    }
-}
-
-/* A topic with any commit has been checked already, and each member may name it again. */
 static void check_topic(struct group_sync *g, struct bytes name)
 {
     const struct link_topic *t = step_find_mirror(g->step.context, name);
+    struct source_group *group = g->group;
 
-    if (t != NULL && group_positions_find(g->group->read, t->local->id, 0) == NULL) {
-        group_sync_check_commits(g, name);
+    if (t == NULL) {
+        return;
+    }
+    const struct uuid id = t->local->id;
+    const int32_t count = group->topics.len;
+    const int32_t at = LOWER_BOUND(i, count, uuid_compare(group->topics.at[i], id) < 0);
+
+    if ((at == count || !uuid_equal(group->topics.at[at], id)) &&
+        ARRAY_ADD(&g->reading->arena, &group->topics) != NULL) {
+        memmove(&group->topics.at[at + 1], &group->topics.at[at],
+                (size_t)(count - at) * sizeof(id));
+        group->topics.at[at] = id;
     }
 }
 
@@ -97,16 +84,50 @@ static bool check_streams(struct group_sync *g)
     return is_known;
 }
 
+static void add_first_offsets(struct group_sync *g)
+{
+    const struct group_positions committed = g->group->read;
+    struct group_positions all = committed;
+    int32_t capacity = all.len;
+
+    for (int32_t i = 0; i < g->group->topics.len; i++) {
+        const struct uuid id = g->group->topics.at[i];
+        struct group_position p = {.topic_id = id,
+                                   .mirror_epoch = group_sync_mirror_epoch(g, id),
+                                   .metadata = BYTES(""),
+                                   .is_uncommitted = true};
+        const struct link_topic *t = group_sync_topic(g, &p);
+
+        for (; t != NULL && t->local_starts != NULL && p.partition < t->local->partition_count;
+             p.partition++) {
+            if (group_positions_find(committed, id, p.partition) == NULL) {
+                p.offset = MAX(t->local_starts[p.partition], 0);
+                (void)ARRAY_APPEND(&g->reading->arena, all.at, all.len, capacity, p);
+            }
+        }
+    }
+    group_positions_sort(all);
+    g->group->read = all;
+}
+
 /* The offsets are copied in any case. */
 static void described(struct task *t)
 {
     struct group_sync *g = group_sync_of(t);
     const enum source_consumers kind = g->group->consumers;
+    const struct source_group before = *g->group;
 
-    g->group->has_unknown_topics =
-        t->err != OK || !(kind == CONSUMERS_CLASSIC   ? check_classic(g)
-                          : kind == CONSUMERS_STREAMS ? check_streams(g)
-                                                      : check_consumer(g));
+    memset(&g->group->topics, 0, sizeof(g->group->topics));
+    if (t->err == OK && (kind == CONSUMERS_CLASSIC   ? check_classic(g)
+                         : kind == CONSUMERS_STREAMS ? check_streams(g)
+                                                     : check_consumer(g))) {
+        g->group->knows_topics = true;
+    } else {
+        g->group->topics = before.topics;
+    }
+    if (!g->step.context->is_final) {
+        add_first_offsets(g);
+    }
     t->on_error = g->members.on_error;
     if (!g->step.was_unanswered) { /* otherwise the coordinator's other groups are not read */
         t->failure[0] = '\0';

@@ -1,23 +1,23 @@
 #!/usr/bin/env python3
-"""A failover is refused if a group could skip input, or if finished jobs could become dead letters.
+"""No running group skips input in a failover. It is refused if that is unknown, or if finished jobs could become dead letters.
 
     failover_checks_test.py [part of a test's name]
 """
 import pathlib
-import shlex
 import sys
 import tempfile
 import time
 
-from ask import Client
+from ask import Client, api
 from cli import REFUSED, retry, weir
-from links import catch_up, mirror, values
+from links import catch_up, mirror, status, values
 from node import Tests, until
-from standby_guards_test import CONSISTENT
+from standby_guards_test import CONSISTENT, hold_checkpoint
 from standby_limits_test import join, leave_finished_jobs, work
-from standby_test import notes, regions
+from standby_test import PROMOTE, notes, regions
 
 FAILOVER = ("link", "failover", "dr", "--yes")
+PLAIN = ("--skip", "checkpoint")
 
 
 def offsets(node, group):
@@ -37,30 +37,154 @@ def restart(node):
     retry(node.at, "group", "list")
 
 
-def the_printed_commands_let_groups_skip_nothing(folder):
-    for failover, options in ((FAILOVER, ("--skip", "checkpoint")), (FAILOVER, ()), ((*CONSISTENT, str(folder)), ())):
-        with regions("weir.link.sync.interval.ms=100", "weir.feature.level.max=7") as (east, west):
-            retry(east.at, "topic", "create", "orders", "--partitions", "3")
-            retry(east.at, "produce", "orders", "read", "-p", "0")
-            retry(east.at, "group", "seek", "classic", "--topic", "orders", "-p", "0", "--to", "1", "--yes")
-            retry(east.at, "produce", "orders", "unread", "-p", "1")
-            join(east, "orders")
+def ask(node, name="alter_mirrors", **fields):
+    """Fails over without the checks of the command."""
+    fields = fields or {"action": "failover", "topics": None}
+    with Client(node.at) as client:
+        return client.ask(api(name), 0, {"name": "dr", **fields})
+
+
+def await_round(east, west, name):
+    """The round that creates the second mirror begins after a whole round has ended."""
+    for topic in (f"{name}-1", f"{name}-2"):
+        retry(east.at, "topic", "create", topic)
+        until(lambda topic=topic: mirror(west.at, "dr", topic))
+
+
+def join_classic(client, group, metadata=b"", member_id=""):
+    """Leaves the group in a rebalance."""
+    client.call("join_group", 3, group_id=group, session_timeout_ms=300000, rebalance_timeout_ms=300000, member_id=member_id,
+                protocol_type="consumer", protocols=[{"name": "range", "metadata": metadata}])
+
+
+def leave_uncommitted(east):
+    retry(east.at, "topic", "create", "orders", "--partitions", "3")
+    retry(east.at, "produce", "orders", "read", "-p", "0")
+    retry(east.at, "group", "seek", "classic", "--topic", "orders", "-p", "0", "--to", "1", "--yes")
+    retry(east.at, "produce", "orders", "unread", "-p", "1")
+    join(east, "orders")
+
+
+def skip_nothing(west):
+    return (offsets(west, "classic"), offsets(west, "modern")) == ({0: 1, 1: 0, 2: 0}, {0: 0, 1: 0, 2: 0})
+
+
+def groups_without_a_commit_skip_nothing(folder):
+    for level, options, command in ((8, PLAIN, None), (6, (), None), (8, (), None), (7, (), (*CONSISTENT, str(folder)))):
+        with regions("weir.link.sync.interval.ms=100", f"weir.feature.level.max={level}") as (east, west):
+            leave_uncommitted(east)
             link(west, east, *options)
             until(lambda: notes(west).count("has no commit") == 2 and offsets(west, "classic").get(0) == 1)
+            await_round(east, west, "stored")
             east.kill9()
-            weir(west.at, *failover, "--dry-run", expect=REFUSED)
-            weir(west.at, "link", "delete", "dr", "--failover", "--yes", expect=REFUSED)
-            if not options:
-                assert offsets(west, "modern") == {2: 0}
+            if level > 6:
                 restart(west)
-                until(lambda: len(values(west.at, "orders")) == 2)
-            said = weir(west.at, *failover, expect=REFUSED)[1]
-            commands = [shlex.split(line)[3:] for line in said.splitlines() if line.startswith("    weir group seek")]
-            assert sorted(command[-1] for command in commands) == ["classic", "modern"], said
-            for command in commands:
-                retry(west.at, "group", "seek", *command, "--yes")
-            weir(west.at, *failover)
-            assert (offsets(west, "classic"), offsets(west, "modern")) == ({0: 1, 1: 0, 2: 0}, {0: 0, 1: 0, 2: 0})
+                until(lambda: len(values(west.at, "orders")) == 2 and "has no commit" in notes(west))
+            assert weir(west.at, *(command or FAILOVER), "--dry-run")[1].count("from their start") == 2
+            if command:
+                weir(west.at, *command)
+            else:
+                assert ask(west)["error_code"] == "NONE"
+            assert skip_nothing(west)
+
+
+def only_a_completed_promotion_leaves_it_to_the_reset_policy(_):
+    for options in (PLAIN, ()):
+        with regions() as (east, west):
+            leave_uncommitted(east)
+            retry(east.at, "topic", "create", "slow")
+            link(west, east, *options)
+            until(lambda: skip_nothing(west))
+            weir(west.at, "link", "promote", "dr", "orders", "--quiet-time", "1h", "--wait", "0")
+            values(east.at, "orders", "--group", "later")
+            until(lambda: offsets(west, "later").get(0) == 1)
+            assert skip_nothing(west)
+            retry(west.at, "group", "seek", "modern", "--topic", "orders", "-p", "1", "--to", "end", "--yes")
+            hold_checkpoint(east, west)
+            weir(west.at, *PROMOTE, "orders")
+            assert (offsets(west, "classic"), offsets(west, "modern")) == ({0: 1}, {1: 1})
+
+
+def a_rebalancing_group_keeps_its_topics(_):
+    with regions() as (east, west):
+        leave_uncommitted(east)
+        link(west, east, *PLAIN)
+        until(lambda: skip_nothing(west))
+        await_round(east, west, "known")
+        with Client(east.at) as client:
+            member = client.call("describe_groups", 3, groups=["classic"])["groups"][0]["members"][0]
+            join_classic(client, "classic", member_id=member["member_id"])
+        await_round(east, west, "hidden")
+        weir(east.at, "topic", "trim", "orders", "-p", "1", "--to", "1", "--yes")
+        until(lambda: offsets(west, "classic") == {0: 1, 1: 1, 2: 0})
+        east.kill9()
+        weir(west.at, *FAILOVER)
+
+
+def the_broker_refuses_if_topics_are_unknown(_):
+    with regions() as (east, west):
+        leave_uncommitted(east)
+        with Client(east.at) as client:
+            join_classic(client, "opaque")
+        link(west, east, *PLAIN)
+        until(lambda: "topics of group opaque" in notes(west))
+        await_round(east, west, "stored")
+        east.kill9()
+        restart(west)
+        assert "group opaque" in weir(west.at, *FAILOVER, "--dry-run", expect=REFUSED)[1]
+        for response in (ask(west, action="failover", topics=[{"name": "orders"}]), ask(west, "delete_link", fail_over=True)):
+            assert response["error_code"] == "POLICY_VIOLATION" and "--force" in response["error_message"], response
+        weir(west.at, *FAILOVER, "--force")
+        assert skip_nothing(west)
+
+
+def groups_beyond_the_notes_skip_nothing(_):
+    groups = [f"group-{i}" for i in range(70)]
+    for options in (PLAIN, ()):
+        with regions() as (east, west):
+            leave_uncommitted(east)
+            with Client(east.at) as client:
+                for group in groups:
+                    client.call("consumer_group_heartbeat", 1, group_id=group, member_id="m", rebalance_timeout_ms=300000,
+                                subscribed_topic_names=["orders"], topic_partitions=[])
+            link(west, east, *options)
+            until(lambda: "more groups than" in notes(west))
+            east.kill9()
+            assert "more groups than" in weir(west.at, *FAILOVER)[1]
+            assert all(offsets(west, group) == {0: 0, 1: 0, 2: 0} for group in groups)
+
+
+def omitted_notes_do_not_count_as_none(_):
+    with regions() as (east, west):
+        leave_uncommitted(east)
+        retry(east.at, "share", "create", "mailers", "mail")
+        weir(east.at, "produce", "mail", "waiting", "-H", f"weir-expires={int(time.time() + 1800) * 1000}")
+        link(west, east, *PLAIN)
+        until(lambda: skip_nothing(west))
+        await_round(east, west, "copied")
+        weir(west.at, *FAILOVER, "--dry-run")
+        for node, offset in ((west, 1), (east, 0)):  # each group is ahead on the standby, and gets a note
+            with Client(node.at) as client:
+                for i in range(101):
+                    client.call("offset_commit", 7, group_id=f"group-{i}",
+                                topics=[{"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": offset}]}])
+        until(lambda: "more notes are not shown" in notes(west))
+        assert "which jobs" in weir(west.at, *FAILOVER, expect=REFUSED)[1]
+        weir(west.at, *FAILOVER, "orders")
+
+
+def an_unreadable_backlog_is_refused(_):
+    with regions("allow.everyone.if.no.acl.found=true", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer") as (east, west):
+        leave_finished_jobs(east)
+        link(west, east, *PLAIN)
+        until(lambda: "would run again" in notes(west))
+        east.kill9()
+        weir(west.at, *FAILOVER, "--dry-run")
+        acl = {"resource_type": 2, "resource_name": "mail", "resource_pattern_type": 3, "principal": "User:*", "host": "*"}
+        with Client(west.at) as client:  # allows Describe, and so no longer Read
+            client.call("create_acls", 1, creations=[{**acl, "operation": 8, "permission_type": 3}])
+        assert "the check failed" in weir(west.at, *FAILOVER, expect=REFUSED)[1]
+        weir(west.at, *FAILOVER, "--force")
 
 
 def groups_of_other_topics_are_no_obstacle(_):
@@ -95,7 +219,6 @@ def forgotten_notes_do_not_count_as_none(_):
     with regions("weir.feature.level.max=6") as (east, west):
         leave_finished_jobs(east, options=("-H", f"weir-expires={int(time.time() + 1800) * 1000}"))
         retry(east.at, "produce", "orders", "a")
-        retry(east.at, "topic", "create", "empty")
         join(east, "orders")
         link(west, east)
         until(lambda: "become dead letters" in notes(west) and "has no commit" in notes(west))
@@ -103,7 +226,11 @@ def forgotten_notes_do_not_count_as_none(_):
         restart(west)
         assert "which jobs" in weir(west.at, *FAILOVER, "mail", expect=REFUSED)[1]
         assert "which groups" in weir(west.at, *FAILOVER, "orders", expect=REFUSED)[1]
-        retry(west.at, *FAILOVER, "empty")
+        west.set("weir.feature.level.max=8")
+        restart(west)
+        until(lambda: status(west.at, "dr")["state"] == "unreachable")
+        assert ask(west)["error_code"] == "POLICY_VIOLATION"
+        assert "which groups" in weir(west.at, *FAILOVER, "orders", expect=REFUSED)[1]
         weir(west.at, *FAILOVER, "--force")
 
 
@@ -117,7 +244,9 @@ def a_new_link_is_waited_for(_):
 
 def main():
     tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
-    for test in (the_printed_commands_let_groups_skip_nothing, groups_of_other_topics_are_no_obstacle,
+    for test in (groups_without_a_commit_skip_nothing, only_a_completed_promotion_leaves_it_to_the_reset_policy,
+                 a_rebalancing_group_keeps_its_topics, the_broker_refuses_if_topics_are_unknown, groups_beyond_the_notes_skip_nothing,
+                 omitted_notes_do_not_count_as_none, an_unreadable_backlog_is_refused, groups_of_other_topics_are_no_obstacle,
                  the_whole_backlog_is_checked_for_expiry, forgotten_notes_do_not_count_as_none, a_new_link_is_waited_for):
         if wanted in test.__name__:
             with tempfile.TemporaryDirectory(prefix="weir-test-") as name:

@@ -64,16 +64,15 @@ def join(node, topic):
 
 
 def groups_that_have_not_committed_yet_skip_nothing(folder):
-    for switch, interval_ms, expected in (((*CONSISTENT, str(folder)), 1000, {"orders": 0}), (PROMOTE, 1000, {}), (None, 200, {})):
-        with regions(f"weir.link.sync.interval.ms={interval_ms}") as (east, west):
+    for switch, expected in (((*CONSISTENT, str(folder)), {"orders": 0}), (PROMOTE, {})):
+        with regions("weir.link.sync.interval.ms=1000") as (east, west):
             retry(east.at, "produce", "orders", "a")
             values(east.at, "orders", "--group", "old")
             follow(west, east)
             join(east, "orders")
             until(lambda: offsets(west, "classic") == offsets(west, "modern") == {"orders": 0})
-            if switch:
-                said = weir(west.at, *switch)[1]
-                assert ("reset policy" in said) == bool(expected), said
+            said = weir(west.at, *switch)[1]
+            assert ("reset policy" in said) == bool(expected), said
             until(lambda expected=expected: offsets(west, "classic") == offsets(west, "modern") == expected)
             assert offsets(west, "old") == {"orders": 1}
 
@@ -262,6 +261,7 @@ def a_failover_without_checkpoints_names_groups_with_an_uncommitted_topic(_):
         east.kill9()
         said = weir(west.at, "link", "failover", "dr", "--yes", "--force")[1]
         assert all(f"no commit of group {group}" in said for group in groups[:4]) and "topics of group opaque" in said, said
+        assert all(offsets(west, group) == {"other": 1, "orders": 0} for group in groups[:4])
         assert offsets(west, "opaque") == {"other": 1}
 
 

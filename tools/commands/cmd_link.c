@@ -106,7 +106,7 @@ static int confirm_deletion(struct cli *c, const struct describe_links_response_
     if (read_only > 0) {
         link_print_notes(c, link);
         CLI_TRY(link_check_expiring_jobs(c));
-        CLI_TRY(link_check_uncommitted_groups(c, false));
+        CLI_TRY(link_check_uncommitted_groups(c));
     }
     return cli_has(c, CLI_OPT_DRY_RUN)
                ? CLI_OK
@@ -131,7 +131,6 @@ int command_link_delete(struct cli *c)
         return print_link_result(c, "would be deleted");
     }
     CLI_TRY(cli_has(c, CLI_OPT_FAILOVER) ? rewind_await_applied(c, &(int64_t){0}) : CLI_OK);
-    CLI_TRY(cli_has(c, CLI_OPT_FAILOVER) ? link_check_uncommitted_groups(c, true) : CLI_OK);
     const struct delete_link_request rq = {
         .name = link.name, .link_id = link.link_id, .fail_over = cli_has(c, CLI_OPT_FAILOVER)};
     CLI_TRY(link_request(

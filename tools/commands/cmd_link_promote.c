@@ -319,7 +319,7 @@ int command_link_failover(struct cli *c)
     cli_note(c, "schemas that the link has not copied will be missing");
     cli_note(c, FAILOVER_NEW_GROUPS);
     CLI_TRY(link_check_expiring_jobs(c));
-    CLI_TRY(link_check_uncommitted_groups(c, false));
+    CLI_TRY(link_check_uncommitted_groups(c));
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         cli_note(c, "dry run: nothing was changed");
         return CLI_OK;
@@ -332,7 +332,6 @@ int command_link_failover(struct cli *c)
         link_await(c);
     }
     CLI_TRY(rewind_await_applied(c, &rq.checkpoint_revision));
-    CLI_TRY(link_check_uncommitted_groups(c, true));
     rq.accept_loss = cli_has(c, CLI_OPT_FORCE);
     const int exit = request_and_wait(c, &rq, &u);
 

@@ -8,7 +8,6 @@
 #include "tools/links/extra_records.h"
 #include "tools/links/link_wait.h"
 #include "tools/links/reversal_groups.h"
-#include "tools/links/uncommitted_groups.h"
 
 enum { WAIT_MS = 120000, EMBEDDED_WAIT_MS = 15000, SCRATCH_BYTES_MAX = 256 << 20 };
 
@@ -294,7 +293,7 @@ static int preview(struct rewind *r)
     link_print_notes(c, &r->link);
     cli_note(c, "the checkpoint is %s old", cli_time_span(c->arena, r->link.checkpoint_age_ms));
     cli_note(c, FAILOVER_NEW_GROUPS);
-    return link_check_uncommitted_groups(c, false);
+    return CLI_OK;
 }
 
 /* The ends tell a later reversal which records are in this command's files. */
@@ -332,7 +331,6 @@ static int save_and_rewind(struct rewind *r)
 
     CLI_TRY(freeze(c));
     CLI_TRY(link_wait(c, &wait, &r->link));
-    CLI_TRY(link_check_uncommitted_groups(c, true));
     CLI_TRY(reversal_groups_load(c, &r->groups));
     const struct bytes hidden = reversal_groups_hidden(c->arena, &r->groups);
 

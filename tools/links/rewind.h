@@ -6,10 +6,9 @@
 
 #include "tools/links/link_view.h"
 
-#define FAILOVER_NEW_GROUPS                                                                        \
-    "a group whose position has not arrived here, such as one that began just before the last "    \
-    "contact, starts where its reset policy says; 'latest' skips records, so check it with 'weir " \
-    "group describe'"
+#define FAILOVER_NEW_GROUPS                                                                       \
+    "a running group reads from the start where it had no commit; one that began after the link " \
+    "last read the groups starts where its reset policy says, and 'latest' skips records"
 
 /* `weir link failover --consistent`. A run that follows an interrupted one continues it. */
 int rewind_and_fail_over(struct cli *c);
