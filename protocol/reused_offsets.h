@@ -1,7 +1,13 @@
 /* protocol/reused_offsets.h: tells a client that a topic name, a partition and an offset may also have named another record.
  *
- * The id of a recreated, mirrored or restored topic has UUID version 8 instead of 4. A topic that is restored from tiered storage keeps
- * its id, and skips leader epochs instead. Neither sign ever changes for a stored record.
+ * The id of a recreated, mirrored or restored topic has UUID version 8 instead of 4. A topic that keeps its id skips leader epochs
+ * instead. Neither sign ever changes for a stored record. Epochs are skipped in these cases:
+ *
+ *   a restore from tiered storage                      broker/restore/topic_draft.c
+ *   an unclean election, or a replica that is given up broker/controller/takeover.c
+ *   a sole replica on a new disk                       broker/controller/registration.c
+ *   a restored or forked disk, or a log's lost end     broker/partition/partition.c, broker/replica/raft_group_begin.c
+ *   a reversed link, or a mirror of an older release   broker/links/mirror_core.c
  */
 #pragma once
 

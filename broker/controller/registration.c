@@ -24,6 +24,7 @@
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/replica/replica_id.h"
+#include "protocol/reused_offsets.h"
 #include "schema/apis.h"
 #include "schema/broker_registration.h"
 
@@ -84,15 +85,32 @@ static void renew_replicas(struct metadata *m, int32_t broker)
     }
 }
 
-static void report_sole_replicas(const struct image *image, int32_t broker)
+/* Records a term that no replica holds. A sole replica continues above it, which shows that its offsets are reused. */
+static void skip_epochs(struct metadata *m, const struct image_topic *topic, int32_t partition)
 {
+    struct image_partition now = topic->partitions[partition];
+
+    if (image_allows(metadata_draft(m), FEATURE_LEVEL_8) && now.takeover.term < RESTORE_EPOCH_GAP) {
+        now.takeover.replica_id = 0;
+        now.takeover.term = RESTORE_EPOCH_GAP;
+        metadata_put_partition_change(m, topic, partition, &now);
+    }
+}
+
+static void give_up_sole_replicas(struct metadata *m, int32_t broker)
+{
+    const struct image *image = metadata_draft(m);
+
     for (int32_t i = 0; i < image_topic_count(image); i++) {
         const struct image_topic *topic = image_topic_at(image, i);
         int32_t count = 0;
 
         for (int32_t j = 0; j < topic->partition_count; j++) {
-            count += topic->partitions[j].replica_count == 1 &&
-                     topic->partitions[j].replicas[0] == broker;
+            if (topic->partitions[j].replica_count == 1 &&
+                topic->partitions[j].replicas[0] == broker) {
+                skip_epochs(m, topic, j);
+                count++;
+            }
         }
         if (count > 0) {
             log_warn("a node has lost its disks, so its sole replicas start again empty",
@@ -146,7 +164,7 @@ static void decide_registration(struct metadata *m, struct metadata_change *chan
     }
     bool lost = old != NULL && old->epoch >= 0 && !uuid_equal(old->directory, r->broker.directory);
     if (lost && uuid_is_zero(r->former)) {
-        report_sole_replicas(draft, r->broker.id);
+        give_up_sole_replicas(m, r->broker.id);
     }
     r->broker.fenced = !peers_is_alive(metadata_core(m), r->broker.id);
     r->broker.epoch = metadata_put_broker(m, &r->broker);

@@ -2,7 +2,7 @@
  *
  * EPOCHS   Unreachable replicas may have held elections that the surviving replica never saw. Clients ignore a leader whose epoch is
  *          lower than an epoch that they have already seen. A forced recovery therefore skips FORCED_TERM_GAP terms. The safety of
- *          the log does not depend on the gap.
+ *          the log does not depend on the gap. The first recovery skips more, for protocol/reused_offsets.h.
  */
 #include "broker/controller/takeover.h"
 
@@ -10,6 +10,7 @@
 #include "broker/image/leaders.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/election_type.h"
+#include "protocol/reused_offsets.h"
 
 bool takeover_is_assigned(const struct image_partition *p, uint64_t replica_id)
 {
@@ -87,7 +88,8 @@ bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t
     struct image_membership memberships[PARTITION_REPLICA_COUNT_MAX];
     struct image_partition now = *old;
     int32_t recorded = MAX(old->takeover.term, leader_of(topic, partition).epoch);
-    int64_t term = MAX((int64_t)term_seen, (int64_t)recorded) + FORCED_TERM_GAP;
+    int64_t seen = MAX((int64_t)term_seen, (int64_t)recorded);
+    int64_t term = MAX(seen + FORCED_TERM_GAP, (int64_t)RESTORE_EPOCH_GAP);
 
     ASSERT(old->replica_count <= PARTITION_REPLICA_COUNT_MAX && survivor < old->replica_count);
     if (term >= INT32_MAX) {

@@ -16,6 +16,7 @@
 #include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
 #include "broker/replica/replica_truncation.h"
+#include "protocol/reused_offsets.h"
 #include "storage/plog_raft.h"
 #include "storage/retention.h"
 
@@ -233,6 +234,12 @@ static enum err lead(struct mirror_partition *m, const struct mirror_record *rec
     if (replica_may_have_missed_truncation(&p->replica, image_of(p)->takeover.term)) {
         mirror_client_leave(m);
         return ERR_AGAIN;
+    }
+    /* A former source, or a mirror of an older release. Its next offsets may have named other records, here or on the source. */
+    if ((generation != 0 || !mirror_is_writable(record)) &&
+        !offset_may_be_reused(p->key.topic_id, p->replica.role.epoch)) {
+        partition_raise_epoch(p, p->replica.role.epoch + RESTORE_EPOCH_GAP);
+        return OK; /* the change of role calls this again */
     }
     if (generation == 0 && !mirror_is_writable(record)) {
         return copy(m, record);

@@ -20,6 +20,7 @@
 #include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/core/request.h"
+#include "broker/image/backup_restore.h"
 #include "broker/image/cluster_identity.h"
 #include "broker/image/features.h"
 #include "broker/image/image_records.h"
@@ -343,9 +344,16 @@ static struct uuid put_topic(struct metadata *m, const struct metadata_new_topic
     return id;
 }
 
+/* After a restore or a rebuild of the quorum, the metadata may lack topics that once existed. */
+static bool may_have_lost_topics(const struct metadata *m)
+{
+    return m->core->node->quorum_term > 0 || image_latest_restore(m->draft, true) != NULL ||
+           image_record_count(m->draft, RECORDS_RESTORED_FROM) > 0;
+}
+
 struct uuid metadata_put_topic(struct metadata *m, const struct metadata_new_topic *topic)
 {
-    return put_topic(m, topic, used_names_has(m->draft, topic->name));
+    return put_topic(m, topic, may_have_lost_topics(m) || used_names_has(m->draft, topic->name));
 }
 
 struct uuid metadata_put_copied_topic(struct metadata *m, const struct metadata_new_topic *topic)

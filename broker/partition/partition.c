@@ -22,9 +22,12 @@
 #include "broker/partition/throttle.h"
 #include "broker/partition/traffic.h"
 #include "broker/partition/trim.h"
+#include "broker/peers/peer_history.h"
 #include "broker/replica/replica_id.h"
 #include "broker/replica/replica_takeover.h"
+#include "protocol/reused_offsets.h"
 #include "raft/raft.h"
+#include "storage/plog_raft.h"
 #include "storage/several_disks.h"
 
 struct place {
@@ -94,6 +97,34 @@ static int32_t epoch_of(const struct core *c, const struct image_topic *topic, i
     return topic->partitions[partition].leader_epoch +
            topic->partitions[partition].takeover.forced_term + c->node->unclean_ends +
            (floor > 0 ? floor + 1 : 0);
+}
+
+/* The epoch of an unreplicated log, with the gap of protocol/reused_offsets.h if it needs one or has one already. */
+static int32_t own_epoch(const struct partition *p, const struct image_topic *topic)
+{
+    const struct peer_history *history = p->core->node->history;
+    const int32_t epoch = epoch_of(p->core, topic, p->key.partition);
+    const bool skips = p->replica.role.epoch >= RESTORE_EPOCH_GAP ||
+                       topic->partitions[p->key.partition].takeover.term >= RESTORE_EPOCH_GAP ||
+                       (history != NULL && history->restored_ms != 0);
+
+    return skips && epoch < RESTORE_EPOCH_GAP ? epoch + RESTORE_EPOCH_GAP : epoch;
+}
+
+/* The next startup may not see that the log has lost its end, so an entry keeps the new epoch. */
+static void choose_first_epoch(struct partition *p, const struct image_topic *topic)
+{
+    struct replica_role *role = &p->replica.role;
+    struct plog_appended at;
+
+    role->epoch = MAX(role->epoch, own_epoch(p, topic));
+    if (role->epoch < RESTORE_EPOCH_GAP && p->machine == NULL && plog_end_was_lost(p->log)) {
+        role->epoch += RESTORE_EPOCH_GAP;
+        const struct plog_internal entry = {
+            .kind = INTERNAL_TERM_START, .term = role->epoch, .wall_ms = p->core->wall_ms};
+
+        (void)plog_append_internal(p->log, &entry, &at); /* or the first record keeps it */
+    }
 }
 
 static bool throttle(void *context, struct replica_throttle *r)
@@ -203,6 +234,9 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
     if (c->node->directories != NULL) {
         plog_claim(p->log); /* only now, because a retry may choose another directory */
     }
+    if (!replica_is_replicated(&p->replica) && p->replica.role.serving) {
+        choose_first_epoch(p, topic);
+    }
     p->replica.acks = acks_of(p, topic);
     p->append_time_ms = plog_max_timestamp(p->log);
     map_add(&c->partitions.by_key, hash_of(&p->key.topic_id, partition), &p->link);
@@ -222,7 +256,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
 
 void partition_update(struct partition *p, const struct image_topic *topic)
 {
-    int32_t epoch = epoch_of(p->core, topic, p->key.partition);
+    int32_t epoch = own_epoch(p, topic);
     struct plog_settings settings = partition_log_settings(&topic->settings);
 
     p->settings = topic->settings;

@@ -20,6 +20,7 @@ struct retention_guard {
     bool has_groups, is_loaded;
     struct replica_confirmation confirmation;
     bool is_confirming, is_confirmed;
+    bool defers; /* the next deletable_end() gets the result of a confirmed retention check */
     int64_t expired_end; /* when the map was opened or the confirmation began */
 };
 
@@ -81,10 +82,10 @@ static void confirmed(struct replica_confirmation *c, bool leads)
     struct retention_guard *guard = CONTAINER_OF(c, struct retention_guard, confirmation);
 
     if (leads) {
-        guard->is_confirmed = true;
+        guard->is_confirmed = guard->defers = true;
         maintenance_retain(guard->partition);
     }
-    guard->is_confirming = guard->is_confirmed = false;
+    guard->is_confirming = guard->is_confirmed = guard->defers = false;
 }
 
 /* A leader that was frozen or cut off does not know the retries of its successor, and may lead again later. */
@@ -144,6 +145,22 @@ static int64_t retained_from(struct partition_observer *o)
     return is_replicated ? limit_of_serving_leader(guard, expired_end) : INT64_MAX;
 }
 
+static int64_t deletable_end(struct partition_observer *o, int64_t wanted)
+{
+    struct retention_guard *guard = CONTAINER_OF(o, struct retention_guard, observer);
+    struct partition *p = guard->partition;
+    struct share_leader *l =
+        guard->defers && !p->settings.remote.enabled ? share_leader_active(p) : NULL;
+
+    guard->defers = false;
+    if (!share_expiry_is_required(l)) {
+        return wanted;
+    }
+    share_expiry_begin(l,
+                       observers_deletable_end(p, wanted)); /* within the other observers' limits */
+    return MIN(wanted, plog_start(p->log));
+}
+
 static void role_changed(struct partition_observer *o)
 {
     struct retention_guard *guard = CONTAINER_OF(o, struct retention_guard, observer);
@@ -159,8 +176,10 @@ static void closed(struct partition_observer *o)
     mem_free(CONTAINER_OF(o, struct retention_guard, observer));
 }
 
-static const struct partition_hooks hooks = {
-    .role_changed = role_changed, .closed = closed, .retained_from = retained_from};
+static const struct partition_hooks hooks = {.role_changed = role_changed,
+                                             .closed = closed,
+                                             .retained_from = retained_from,
+                                             .deletable_end = deletable_end};
 
 static bool has_share_state(const struct image *image)
 {

@@ -3,7 +3,7 @@
  * Only a leader that has loaded the groups knows of their retries. So a follower waits for its leader's log start, and a leader loads
  * the groups before its first deletion. That also holds on a full disk, where a partition without groups needs no write to the state
  * topic, and its elected leader need not serve yet. A serving leader confirms with a majority that it still leads before each deletion.
- * Runs on the partition's core.
+ * If there are groups, it then stores the new log start first (share_expiry.h). Runs on the partition's core.
  */
 #pragma once
 

@@ -36,7 +36,8 @@ bool share_export_is_ready(struct partition *p)
 
 bool share_entry_is_carried(uint64_t key)
 {
-    return key != SHARE_ENTRY_FENCE && key != SHARE_ENTRY_DELETION && key != SHARE_ENTRY_ORIGIN;
+    return key != SHARE_ENTRY_FENCE && key != SHARE_ENTRY_DELETION && key != SHARE_ENTRY_ORIGIN &&
+           key != SHARE_ENTRY_EXPIRY;
 }
 
 static int entry_order(const void *a, const void *b)

@@ -218,6 +218,7 @@ void share_leader_unload(struct share_leader *l)
     timer_wheel_cancel(&c->timers, &l->drain_timer);
     timer_wheel_cancel(&c->timers, &l->gather_timer);
     finished_segments_cancel(l);
+    l->expiry = (struct share_expiry){0};
     l->phase = SHARE_LEADER_IDLE;
     l->is_saving = l->has_dropped = l->has_lost_state = false;
     l->drain_since_us = l->transfer_to = l->waiting_since_us = 0;
@@ -414,6 +415,7 @@ static void committed(void *context, uint64_t mark)
     if (!list_empty(&l->unsaved) || !list_empty(&l->await_save) || l->has_dropped) {
         share_leader_save_soon(l, NULL);
     }
+    share_expiry_apply(l);
 }
 
 /* ---- loading ---- */
@@ -513,6 +515,10 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
         share_fence_raise(&l->newest_deletion, share_fence_load(value));
         return OK;
     }
+    if (key == SHARE_ENTRY_EXPIRY) {
+        share_expiry_load(l, value);
+        return OK;
+    }
     if (sp == NULL && lacks_memory(l)) {
         l->partition->core->memory[MEMORY_QUEUES].refusals++;
         l->load_after_us = l->partition->core->now_us + NO_MEMORY_RELOAD_US;
@@ -575,6 +581,10 @@ static void loaded(void *context, int64_t valid_end)
     finished_segments_plan(l);
     complete_until(l, &l->await_load, UINT64_MAX, KAFKA_NONE);
     share_parts_wake(l->partition->core, &l->parked);
+    if (valid_end != INT64_MAX || !replica_is_replicated(&l->partition->replica)) {
+        share_expiry_forget(l);
+    }
+    share_expiry_apply(l);
 }
 
 static void lost(void *context)

@@ -14,6 +14,7 @@
 #include "broker/maps/durable_map.h"
 #include "broker/partition/partition_observer.h"
 #include "broker/queues/limits/finished_segments.h"
+#include "broker/queues/share_expiry.h"
 #include "broker/queues/share_partition.h"
 
 enum { SHARE_GROUPS_PER_PARTITION_MAX = 10000 };
@@ -55,6 +56,7 @@ struct share_leader {
     uint64_t transfer_to;
     struct timer drain_timer;
 
+    struct share_expiry expiry;
     struct finished_check finished;
     uint64_t uses;     /* counts fetches and produced batches, also refused ones */
     char refusal[320]; /* the message for a producer at the depth limit */

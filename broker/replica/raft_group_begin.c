@@ -21,6 +21,8 @@
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
+#include "broker/peers/peer_history.h"
+#include "protocol/reused_offsets.h"
 #include "storage/reserve.h"
 #include "storage/several_disks.h"
 
@@ -308,6 +310,23 @@ static enum err give_up_unknown_term(struct raft_group *g)
     return e;
 }
 
+/* True if offsets may be assigned again, and the next leader's term would not show it (protocol/reused_offsets.h). */
+static bool must_skip_terms(const struct raft_group *g)
+{
+    const struct peer_history *history = g->core->node->history;
+
+    return !g->config.persists_commit && g->term < RESTORE_EPOCH_GAP - 1 &&
+           ((history != NULL && history->restored_ms != 0) || (!g->damaged && lacks_entries(g)));
+}
+
+/* Stays below the term of a forced recovery, whose order would otherwise expire. */
+static enum err skip_terms(struct raft_group *g)
+{
+    g->term = RESTORE_EPOCH_GAP - 1;
+    g->vote = 0;
+    return raft_group_save_hard_state(g, &g->note_ticket);
+}
+
 /* ---- starting ---- */
 
 /* Logs why the replica could not start. A retried failure can last until the broker restarts, so its message is rate-limited. A fatal
@@ -370,6 +389,8 @@ void raft_group_begin(struct raft_group *g)
             read_for_cut(g);
         } else if (e == OK && ends_in_unknown_term(g)) {
             e = give_up_unknown_term(g);
+        } else if (e == OK && must_skip_terms(g)) {
+            e = skip_terms(g);
         } else if (e == OK) {
             timer_wheel_cancel(&g->core->timers, &g->timer);
             start_raft(g);

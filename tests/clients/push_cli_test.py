@@ -5,7 +5,9 @@ import hmac
 import http.server
 import json
 import pathlib
+import shutil
 import ssl
+import subprocess
 import tempfile
 import threading
 import time
@@ -14,7 +16,7 @@ import urllib.parse
 import certificates
 from cli import NOT_FOUND, USAGE, Running, command, rows, weir
 from links import catch_up, small_node
-from node import WAIT_S, Node, Tests, free_port, until
+from node import WAIT_S, WEIR, Node, Tests, free_port, until
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -145,6 +147,33 @@ def a_reused_offset_gets_another_key(*_):
         assert next_job(source.at, "copied")[0] == "copied:0:1" != next_job(standby.at, "copied")[0]
 
 
+def lost_records_leave_their_keys_unused(_, folder):
+    for how in ("cluster", "restore"), ("cluster", "fork", "drill"), None:
+        with small_node() as own, Endpoint() as endpoint:
+            data, copy = pathlib.Path(own.data, "data"), folder / "copy"
+            weir(own.at, "produce", "jobs", "kept")
+            own.stop()
+            shutil.copytree(data, copy)
+            own.start()
+            weir(own.at, "produce", "jobs", "lost")
+            own.stop()
+            if how:
+                shutil.rmtree(data)
+                shutil.copytree(copy, data)
+                subprocess.run([WEIR, *how, "-d", data, "--yes"], check=True, capture_output=True, timeout=WAIT_S)
+            else:  # the file loses its end
+                segment, = copy.glob("**/jobs*/**/*.log")
+                shutil.copyfile(segment, data / segment.relative_to(copy))
+            shutil.rmtree(copy)
+            own.start()
+            own.stop()
+            own.start()
+            weir(own.at, "produce", "jobs", "new")
+            push(own.at, "jobs", endpoint.url, "-j", "1", "-n", "2")
+            kept, new = (request[1] for request in endpoint.requests)
+            assert (kept["Idempotency-Key"], new["Idempotency-Key"]) == ("jobs:0:0", new["Weir-Job-Id"]), how
+
+
 def bodies_are_signed(at, folder):
     weir(at, "produce", "signed", "a", "b")
     (folder / "secret").write_text("whsec_" + base64.b64encode(b"\0binary").decode() + "\n")
@@ -215,7 +244,7 @@ tests = Tests()
 with Node() as node:
     for test in (the_status_decides, poison_and_slow_records_become_dead_letters, text_of_a_record_stays_text, bodies_are_signed,
                  concurrency_is_limited, the_queue_waits_for_an_endpoint_that_is_down, retry_after_is_obeyed, https_is_verified,
-                 mistakes_take_no_job, a_reused_offset_gets_another_key):
+                 mistakes_take_no_job, a_reused_offset_gets_another_key, lost_records_leave_their_keys_unused):
         if test is https_is_verified and not certificates.available():
             tests.skip("https is verified", "openssl is not installed")
             continue

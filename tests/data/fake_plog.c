@@ -13,6 +13,7 @@
 #include "storage/plog_discard.h"
 #include "storage/plog_mirror.h"
 #include "storage/plog_producers.h"
+#include "storage/plog_raft.h"
 #include "storage/retention.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"
@@ -262,6 +263,21 @@ bool plog_can_reopen(const struct plog *l)
 struct producers *plog_producers(struct plog *l)
 {
     return l->producers;
+}
+
+bool plog_end_was_lost(const struct plog *l)
+{
+    (void)l;
+    return false;
+}
+
+enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
+                              struct plog_appended *out)
+{
+    (void)l;
+    (void)entry;
+    (void)out;
+    return fail(ERR_USAGE, "this log has no internal entries");
 }
 
 int32_t plog_epoch(const struct plog *l)

@@ -7,6 +7,9 @@
 #include "broker/image/cluster_identity.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
+#include "broker/partition/partition.h"
+#include "broker/peers/peer_history.h"
+#include "protocol/reused_offsets.h"
 #include "tests/sim/copies_stage.h"
 
 enum { FENCE_STEPS = 300, LAST = SITE_NODES - 1, SETTLE_US = 3 * HISTORY_STEP_US };
@@ -55,9 +58,26 @@ static void start_from(struct site *t, int newest)
     site_start_all(t);
 }
 
+static void check_reuse_is_shown(const struct node *n)
+{
+    for (int i = 0; n != NULL && n->history->restored_ms != 0 && i < n->core_count; i++) {
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
+        {
+            const struct partition *p = CONTAINER_OF(link, struct partition, link);
+
+            SCENARIO_CHECK(!p->replica.role.serving ||
+                               offset_may_be_reused(p->key.topic_id, p->replica.role.epoch),
+                           "epoch %d does not show the restore", p->replica.role.epoch);
+        }
+    }
+}
+
 static void finish(struct site *t, const int64_t *ends)
 {
     (void)site_await_health(t, NULL);
+    for (int i = 0; i < SITE_NODES; i++) {
+        check_reuse_is_shown(t->at[i].node);
+    }
     copies_check_records(t, ends);
     copies_end(t->stage);
 }

@@ -8,6 +8,7 @@
 
 #include "broker/partition/partition.h"
 #include "protocol/election_type.h"
+#include "protocol/reused_offsets.h"
 #include "schema/elect_leaders.h"
 #include "tests/sim/kafka_link.h"
 
@@ -141,6 +142,8 @@ static void check_recovered(struct cluster_stage *s, int survivor, struct before
     int64_t end;
 
     SCENARIO_CHECK(g->term > b->term, "the leader epoch went from %u to %u", b->term, g->term);
+    SCENARIO_CHECK(offset_may_be_reused(g->config.key.topic_id, (int32_t)g->term),
+                   "epoch %u does not show that offsets are reused", g->term);
     SCENARIO_CHECK(plog_end(g->log) == b->end, "the survivor had %lld records and has %lld",
                    (long long)b->end, (long long)plog_end(g->log));
     partition_epoch_end(partition_find(g->core, &g->config.key.topic_id, 0), (int32_t)b->term,

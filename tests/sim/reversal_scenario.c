@@ -9,6 +9,8 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
+#include "broker/partition/remote_log.h"
+#include "protocol/reused_offsets.h"
 #include "storage/plog_discard.h"
 #include "tests/sim/command.h"
 #include "tests/sim/nemesis.h"
@@ -290,6 +292,12 @@ static void fail_over_and_go_back(struct reversal_world *w)
     reverse_with_trouble(w);
     check_saved(w, first_extra, last_extra);
     (void)must(w, "link promote dr --quiet-time 100ms --wait 2m" EAST);
+    const struct partition *p =
+        script_replica(w->on_east, script_leader(w->on_east, TOPIC, 0), TOPIC, 0);
+
+    SCENARIO_CHECK(p != NULL &&
+                       offset_may_be_reused(p->key.topic_id, partition_epoch_at(p, common_end)),
+                   "nothing shows that offset %" PRId64 " is reused", common_end);
     const char *lag = must(w, "group lag billing -o jsonl" EAST);
 
     SCENARIO_CHECK(command_number(command_row(lag, "topic", TOPIC), "committed") == common_end,

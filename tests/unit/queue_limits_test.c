@@ -226,6 +226,25 @@ static void check_retention_without_reserve(struct trio *t, int full)
     trio_free(t);
 }
 
+/* The new log start cannot be stored with the group's state. */
+TEST(queue_limits_retention_with_a_group_needs_no_reserve)
+{
+    struct trio t = {.count = 3, .arena = arena, .settings = OFTEN};
+
+    start_group(&t, PAIRS("retention.ms", "200000"), NULL);
+    (void)fill_disks(&t);
+    for (int i = 0; i < t.count; i++) {
+        struct sim_disk *disk = sim_node_disk(t.at[i].machine);
+
+        sim_disk_capacity_set(disk, sim_disk_used(disk) + (100 << 10));
+    }
+    stage_run_ms(&t, 220000);
+    for (int i = 0; i < t.count; i++) {
+        CHECK(plog_start(replica_on(&t, i)->log) > 0);
+    }
+    trio_free(&t);
+}
+
 TEST(queue_limits_retention_without_groups_needs_no_reserve_on_a_single_node)
 {
     check_retention_without_reserve(&(struct trio){.count = 1, .arena = arena}, 1);

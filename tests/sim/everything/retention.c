@@ -1,7 +1,12 @@
 /* tests/sim/everything/retention.c: a topic whose records expire within seconds.
  *
  * CHECKED  No acknowledged record is deleted early. In the end every replica has deleted all of them.
+ *          If the topic has a share group, no leader offers it a record that an earlier leader has deleted.
  */
+#include "broker/queues/share_events.h"
+#include "broker/queues/share_leader.h"
+#include "schema/alter_share_group_offsets.h"
+#include "schema/find_coordinator.h"
 #include "tests/sim/everything/replicas.h"
 
 #define TOPIC "events"
@@ -15,11 +20,19 @@ struct retention {
         uint64_t sent_us;
     } acked[RECORDS_MAX];
     int count;
+    bool wants_group, has_group;
+    int64_t deleted_end; /* the highest log start that a leader with the group has moved to */
+    struct {
+        int32_t epoch; /* in which it leads with the group; 0: it does not */
+        int64_t start;
+    } seen[CLUSTER_BROKERS_MAX];
+    int32_t deleted_epoch;
 };
 
 static void draw(struct world *w, void *state)
 {
     ((struct retention *)state)->retention_ms = world_pick(w, "events_retention_ms", 1, 2000, 6000);
+    ((struct retention *)state)->wants_group = world_option(w, "events_group", 50);
 }
 
 static void set_up(struct world *w, void *state)
@@ -48,6 +61,63 @@ static void check_not_early(struct world *w, const struct retention *r)
     }
 }
 
+static bool leads_group(const struct partition *p)
+{
+    struct share_leader *l =
+        p == NULL ? NULL : share_leader_active((struct partition *)(uintptr_t)p);
+    const struct share_partition *sp = l == NULL ? NULL : share_leader_peek(l, BYTES(TOPIC));
+
+    return sp != NULL && share_partition_is_started(sp) &&
+           p->core->feature_level >= FEATURE_LEVEL_8;
+}
+
+static void try_add_group(struct world *w)
+{
+    struct bytes group = BYTES(TOPIC);
+    const struct find_coordinator_request find = {.key = group, .coordinator_keys = {&group, 1}};
+    struct find_coordinator_response found;
+    struct alter_share_group_offsets_request_partition partition = {0};
+    struct alter_share_group_offsets_request_topic topic = {.topic_name = BYTES(TOPIC),
+                                                            .partitions = {&partition, 1}};
+    const struct alter_share_group_offsets_request in = {.group_id = group, .topics = {&topic, 1}};
+    struct alter_share_group_offsets_response out;
+
+    if (script_try(w->admin, world_any_broker(w), API_FIND_COORDINATOR, &find, &found) &&
+        found.coordinators.len == 1 && found.coordinators.at[0].error_code == KAFKA_NONE) {
+        (void)script_try(w->admin, found.coordinators.at[0].node_id, API_ALTER_SHARE_GROUP_OFFSETS,
+                         &in, &out);
+    }
+}
+
+/* A full disk may delete without a stored log start. */
+static void watch(struct world *w, void *state)
+{
+    struct retention *r = state;
+
+    for (int i = 0; r->has_group && i < w->cluster.count; i++) {
+        const struct partition *p =
+            world_is_up(w, i) ? script_replica(w->admin, i, TOPIC, 0) : NULL;
+
+        if (p == NULL || !leads_group(p)) {
+            r->seen[i].epoch = 0;
+            continue;
+        }
+        const int32_t epoch = p->replica.role.epoch;
+        const int64_t start = plog_start(p->log);
+
+        if (r->seen[i].epoch == epoch && start > MAX(r->seen[i].start, r->deleted_end)) {
+            r->deleted_end = start;
+            r->deleted_epoch = epoch;
+        }
+        r->seen[i].epoch = epoch;
+        r->seen[i].start = start;
+        SCENARIO_CHECK(epoch <= r->deleted_epoch || start >= r->deleted_end ||
+                           plog_state(p->log) != OK || world_has(w, "full_disks") ||
+                           world_has(w, "no_room"),
+                       "offset %" PRId64 " of " TOPIC " has reappeared on broker %d", start, i);
+    }
+}
+
 static void act(struct world *w, void *state)
 {
     struct retention *r = state;
@@ -61,6 +131,13 @@ static void act(struct world *w, void *state)
         r->acked[r->count++].sent_us = sent_us;
     }
     check_not_early(w, r);
+    const struct partition *leader = replicas_leader(w, TOPIC, 0);
+
+    r->has_group = r->has_group || leads_group(leader);
+    if (r->wants_group && !r->has_group && leader != NULL &&
+        leader->core->feature_level >= FEATURE_LEVEL_8) {
+        try_add_group(w);
+    }
 }
 
 static const char *pending(struct world *w, void *state)
@@ -81,4 +158,5 @@ const struct part retention_part = {.state_bytes = sizeof(struct retention),
                                     .draw = draw,
                                     .set_up = set_up,
                                     .act = act,
+                                    .watch = watch,
                                     .pending = pending};

@@ -1,0 +1,91 @@
+/* tests/unit/share_expiry_test.c: a record that retention has deleted on a leader is not delivered by the next one. */
+#include "broker/queues/share_events.h"
+#include "broker/queues/share_leader.h"
+#include "tests/sim/share_requests.h"
+
+static const struct partition *replica_on(const struct trio *t, int id)
+{
+    const struct node *n = t->at[id].node;
+    const struct uuid *topic = &stage_topic(t, JOBS)->id;
+
+    return partition_find(node_core(n, core_of_partition(n, topic, 0)), topic, 0);
+}
+
+static bool has_deleted(void *log)
+{
+    return plog_start(log) > 0;
+}
+
+/* Offset 0 expires, and the leader is cut off in the moment in which it deletes it. Returns that leader. */
+static int lose_a_deletion(struct trio *t, bool is_queue)
+{
+    stage_start(t, PAIRS("retention.ms", "20000", "weir.queue", is_queue ? "true" : "false"),
+                PAIRS("weir.share.backoff.ms", "600000"));
+    if (stage_leader(t) == 0) { /* the test's requests need node 0 */
+        trio_stop(t, 0);
+        trio_up(t, 0);
+        stage_run_ms(t, 3000);
+    }
+    CHECK_EQ(stage_fetch(t, "a", 1, 5000)->count, 0);
+    const int old = stage_leader(t);
+
+    stage_produce(t, (struct stage_batch){0});
+    CHECK(sim_run_until(t->sim, has_deleted, replica_on(t, old)->log, (uint64_t)400 * US_PER_S));
+    sim_net_cut_both(t->at[old].machine, t->at[0].machine);
+    sim_net_cut_both(t->at[old].machine, t->at[3 - old].machine);
+    stage_run_ms(t, 15000);
+    CHECK(stage_leader(t) != old);
+    return old;
+}
+
+TEST(share_expired_records_stay_deleted_after_a_failover)
+{
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        struct trio t = {.count = 3,
+                         .arena = arena,
+                         .seed = seed,
+                         .settings = PAIRS("log.retention.check.interval.ms", "40000",
+                                           "auto.leader.rebalance.enable", "false")};
+
+        const int old = lose_a_deletion(&t, seed % 2 == 0);
+        struct stage_call *c = stage_call(&t, "a", 9);
+
+        if (seed % 4 >= 2) {
+            c->call.group = BYTES("new");
+            stage_configure(&t, RESOURCE_GROUP, c->call.group,
+                            PAIRS("share.auto.offset.reset", "earliest"));
+        }
+        stage_produce(&t, (struct stage_batch){0});
+        c->call.wait_us = 5 * US_PER_S;
+        CHECK_ACQUIRED(stage_do(&t, c), 1);
+        sim_net_heal_all(t.sim);
+        stage_run_ms(&t, 3000);
+        CHECK_EQ(plog_start(replica_on(&t, 0)->log), plog_start(replica_on(&t, old)->log));
+        trio_free(&t);
+        arena_reset(arena);
+    }
+}
+
+TEST(share_expired_offsets_beyond_the_log_delete_no_new_record)
+{
+    struct trio t = {.count = 3, .arena = arena};
+
+    stage_start(&t, NULL, NULL);
+    CHECK_EQ(stage_fetch(&t, "a", 1, 5000)->count, 0);
+    struct partition *p = stage_enter_partition(&t, 0);
+
+    share_expiry_begin(share_leader_active(p), 2); /* as if the log had lost two records since */
+    trio_leave(p->core);
+    stage_run_ms(&t, 1000);
+    for (int i = 0; i < 2; i++) {
+        const int leader = stage_leader(&t);
+
+        trio_stop(&t, leader);
+        trio_up(&t, leader);
+        stage_run_ms(&t, 15000);
+        stage_produce(&t, (struct stage_batch){.count = 3});
+        stage_settle(&t, stage_fetch(&t, "a", 3, 5000), SHARE_ACK_ACCEPT);
+        CHECK_EQ(plog_start(replica_on(&t, stage_leader(&t))->log), 0);
+    }
+    trio_free(&t);
+}
