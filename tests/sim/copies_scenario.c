@@ -219,6 +219,14 @@ SCENARIO(copies_taken_in_turn_restore_their_newest_records, SIM_FEW_SEEDS)
     for (int i = 0; i < SITE_NODES; i++) {
         SCENARIO_CHECK(!s.home.at[i].node->is_restoring, "node %d is still restoring", i);
     }
+    (void)command_run(&(struct command){.machine = s.shell, .arena = run->arena},
+                      "topic create later -b %s", s.home.addresses[0].at.host);
+    copies_run(&s, SECOND_US);
+    const struct image_topic *later =
+        image_topic_by_name(node_core(s.home.at[0].node, 0)->image, BYTES("later"));
+
+    SCENARIO_CHECK(later != NULL && offset_may_be_reused(later->id, 0),
+                   "the lost metadata may have had this topic, and its id does not show that");
     finish(&s.home, s.backed_up);
 }
 

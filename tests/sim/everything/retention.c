@@ -74,7 +74,8 @@ static bool leads_group(const struct partition *p)
 static void try_add_group(struct world *w)
 {
     struct bytes group = BYTES(TOPIC);
-    const struct find_coordinator_request find = {.key = group, .coordinator_keys = {&group, 1}};
+    const struct find_coordinator_request find = {.key = BYTES(""),
+                                                  .coordinator_keys = {&group, 1}};
     struct find_coordinator_response found;
     struct alter_share_group_offsets_request_partition partition = {0};
     struct alter_share_group_offsets_request_topic topic = {.topic_name = BYTES(TOPIC),
