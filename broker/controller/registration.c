@@ -147,6 +147,9 @@ static void decide_registration(struct metadata *m, struct metadata_change *chan
         r->error = KAFKA_UNSUPPORTED_VERSION;
         return;
     }
+    if (!image_allows(draft, FEATURE_LEVEL_8)) { /* a new node may not know the level yet */
+        r->broker.log_dir_count = 0;
+    }
     if (old != NULL && old->epoch >= 0 && uuid_equal(old->incarnation, r->broker.incarnation)) {
         struct image_broker again = *old; /* a repeated request */
 
@@ -225,7 +228,7 @@ static void describe_self(struct registering *r, const struct peer_cluster *clus
                                           .only_controls = !n->is_broker,
                                           .never_controls = !n->is_controller,
                                           .starts_cordoned = log_dirs_are_cordoned(n->config),
-                                          .log_dir_count = log_dir_count(r->core),
+                                          .log_dir_count = directory_count_to_register(n),
                                           .feature_level = (int16_t)cluster->feature_level};
 }
 
