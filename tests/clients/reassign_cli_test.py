@@ -20,7 +20,8 @@ from cli import (
     rows,
     weir,
 )
-from cluster import Cluster, create
+from cluster import Cluster, PlainMember, create
+from health import finding
 from node import WAIT_S, Node, Tests, until
 
 
@@ -200,6 +201,33 @@ def what_is_created_during_a_move_gets_the_topics_factor(store):
         assert set(factors("own", restored.at)) == {1}
 
 
+def health_and_maintenance_count_a_promoted_replica():
+    cluster = Cluster()
+    cluster.members += [PlainMember(node, cluster.folder, cluster.voters) for node in (4, 5)]
+    with cluster.set("weir.cores=1", "weir.balancer.enable=false"):
+        at = cluster.members[0].at
+
+        def wait_for_isr(*nodes):
+            until(lambda: set(partitions(at, "wide")[0]["isr"]) == set(nodes), f"the ISR {nodes}")
+
+        def is_needed():
+            return "do not stop node 4" in weir(at, "cluster", "maintenance", "4")[1]
+
+        retry(at, "topic", "create", "wide", "-p", "1", "-r", "3", "-c", "follower.replication.throttled.replicas=0:5")
+        retry(at, "partition", "move", "wide", "--onto", "1,2,3")
+        retry(at, "config", "set", "--broker", "5", "follower.replication.throttled.rate=1")
+        retry(at, "produce", "wide", stdin=("x" * 99_999 + "\n") * 40)
+        with Running(command(at, "partition", "move", "wide", "--onto", "1,4,5")):
+            wait_for_isr(1, 2, 3, 4)
+        finding(at, "replica", "new replicas of a reassignment")
+        until(lambda: not is_needed(), "no warning")
+        cluster.members[2].stop()
+        wait_for_isr(1, 2, 4)
+        assert is_needed()
+        cluster.members[3].stop(signal.SIGKILL)
+        finding(at, "leader", "too few replicas are up")
+
+
 def main():
     tests = Tests()
     with Cluster() as cluster:
@@ -214,6 +242,7 @@ def main():
         create(older, "ready")
         tests.test(a_drain_is_interrupted_and_repeated, older, False)
         tests.test(a_plan_from_outdated_metadata_changes_no_replication_factor, older)
+    tests.test(health_and_maintenance_count_a_promoted_replica)
     for level in 4, -1:
         tests.test(hidden_replicas_keep_a_node_from_being_removed, level)
     if os.environ.get("WEIR_DEPTH") in ("ci", "thorough"):

@@ -293,6 +293,88 @@ SCENARIO(promotion_is_off_below_level_8_and_with_deduplication, SIM_FEW_SEEDS)
     script_client_end(m.client);
 }
 
+SCENARIO(promotion_leaves_the_original_replicas_a_majority, SIM_FEW_SEEDS)
+{
+    struct promoting m = {.stage = {.run = run, .count = BROKERS + 1}};
+    const uint32_t caught_up = WITH_FAST | 1 << OTHER | 1 << BROKERS;
+
+    begin_throttled(&m);
+    reassign(&m, "3456");
+    script_sleep(m.client, 3 * SETTLE_US);
+    const uint32_t set = voters(&m);
+
+    SCENARIO_CHECK((set & ORIGINALS) == ORIGINALS && __builtin_popcount(set) == 5,
+                   "the voters are %#x", set);
+    await(&m, set);
+    const int promoted = __builtin_ctz(set ^ ORIGINALS);
+
+    takeover_power_off(&m.stage, promoted);
+    await(&m, caught_up ^ 1U << promoted);
+    script_client_end(m.client);
+}
+
+static bool has_learners(void *context)
+{
+    const struct partition *p = leader(context);
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool is_settled;
+
+    return p != NULL &&
+           replica_members(&p->replica, members, &is_settled) > __builtin_popcount(voters(context));
+}
+
+static bool has_no_learners(void *context)
+{
+    return !has_learners(context);
+}
+
+/* The first promotion begins by removing the learners. The chosen one fails just then, so its change can never finish. */
+SCENARIO(promotion_of_a_failed_replica_times_out, SIM_FEW_SEEDS)
+{
+    struct promoting m = {.stage = {.run = run, .count = BROKERS}};
+
+    begin_throttled(&m);
+    takeover_power_off(&m.stage, OTHER);
+    script_reassign(m.client, &(struct script_topic){"moved", 1, {FAST, OTHER, SLOW}, 3, {NULL}});
+    SCENARIO_CHECK(sim_run_until(run->sim, has_learners, &m, TAKEOVER_PATIENCE_US) &&
+                       sim_run_until(run->sim, has_no_learners, &m, TAKEOVER_PATIENCE_US),
+                   "no promotion begins");
+    takeover_power_off(&m.stage, FAST);
+    takeover_power_on(&m.stage, OTHER);
+    await(&m, ORIGINALS | 1 << OTHER);
+    script_client_end(m.client);
+}
+
+/* The learner has every record, but its disk is so full that its copy pauses. */
+SCENARIO(promotion_skips_a_learner_that_lacks_space, SIM_FEW_SEEDS)
+{
+    enum { OTHER_BYTES = 256 << 20 };
+    static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
+    struct promoting m = {.stage = {.run = run, .count = BROKERS, .settings = settings}};
+    int file;
+
+    begin_throttled(&m);
+    struct sim_disk *disk = sim_node_disk(m.stage.brokers[FAST].machine);
+    struct env *env = sim_node_env(m.stage.brokers[FAST].machine);
+
+    takeover_power_off(&m.stage, 2); /* holds the promotion back */
+    script_sleep(m.client, SETTLE_US);
+    reassign(&m, "035");
+    script_sleep(m.client, SETTLE_US);
+    SCENARIO_CHECK(voters(&m) == ORIGINALS, "a promotion while an original replica is down");
+    SCENARIO_CHECK(env_open(env, "/other", ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file) == OK &&
+                       env_allocate(env, file, 0, OTHER_BYTES) == OK && env_close(env, file) == OK,
+                   "cannot fill the disk");
+    sim_disk_capacity_set(disk, sim_disk_used(disk) / 93 * 100);
+    script_sleep(m.client, 2 * SETTLE_US);
+    takeover_power_on(&m.stage, 2);
+    script_sleep(m.client, 2 * SETTLE_US);
+    SCENARIO_CHECK(voters(&m) == ORIGINALS, "the voters are %#x", voters(&m));
+    SCENARIO_CHECK(env_unlink(env, "/other") == OK, "cannot free the space");
+    await(&m, WITH_FAST);
+    script_client_end(m.client);
+}
+
 /* Brokers 0, 1 and 5 are a majority of the old and of the new replicas, but 2, 3 and 4 can elect another leader. */
 SCENARIO(promotion_is_considered_by_a_checkpoint, SIM_FEW_SEEDS)
 {

@@ -180,6 +180,15 @@ static int32_t replicas_on_offline_disks(const struct cluster_nodes *n,
     return count;
 }
 
+/* Counts the new replicas that are up. They may have no vote yet, while one that is down may have one. */
+static int32_t new_replicas_up(const struct cluster_nodes *n,
+                               const struct list_partition_reassignments_response_partition *move)
+{
+    return move == NULL ? 0
+                        : replicas_up(n, &(struct metadata_response_partition){
+                                             .replica_nodes = move->adding_replicas});
+}
+
 /* `move` is the partition's running reassignment, or NULL. */
 static enum condition
 condition_of(const struct cluster_nodes *n, const struct metadata_response_partition *p,
@@ -191,7 +200,11 @@ condition_of(const struct cluster_nodes *n, const struct metadata_response_parti
         return DISKS_OFFLINE;
     }
     if (p->leader_id < 0) {
-        return up == 0 ? ALL_LOST : up * 2 <= count ? MAJORITY_LOST : NOT_ELECTED;
+        const int32_t learners = up < count ? new_replicas_up(n, move) : 0;
+
+        return up == 0                                   ? ALL_LOST
+               : (up - learners) * 2 <= count - learners ? MAJORITY_LOST
+                                                         : NOT_ELECTED;
     }
     if (p->isr_nodes.len < MIN(minimum, count)) {
         return BELOW_MINIMUM;

@@ -5,6 +5,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "tools/admin/balancer.h"
+#include "tools/admin/moves.h"
 
 enum { LEADERS_POLL_MS = 250, LEADERS_POLLS_MAX = 120, POLL_BYTES_MAX = 256 << 20 };
 
@@ -103,6 +104,50 @@ static int count_led(struct cli *c, int32_t node, struct led *out)
     return cli_check(c, e, "metadata");
 }
 
+/* True if the other in-sync replicas may be no majority of the voters. `move` is the running reassignment, or NULL. */
+static bool needs_node(const struct metadata_response_partition *p, int32_t node,
+                       const struct list_partition_reassignments_response_partition *move)
+{
+    int32_t voters = p->replica_nodes.len;
+
+    for (int32_t i = 0; move != NULL && i < move->adding_replicas.len; i++) {
+        const int32_t id = move->adding_replicas.at[i];
+        /* One of several new replicas may have been promoted before it failed. */
+        const bool may_vote =
+            move->adding_replicas.len > 1 && numbers_have(&p->offline_replicas, id);
+
+        voters -= !may_vote && !numbers_have(&p->isr_nodes, id);
+    }
+    /* One of two replicas continues alone. */
+    return voters > 2 && numbers_have(&p->isr_nodes, node) && (p->isr_nodes.len - 1) * 2 <= voters;
+}
+
+static int warn_about_majorities(struct cli *c, int32_t node)
+{
+    struct metadata_response m;
+    int32_t count = 0;
+
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, NULL, 0, &m), "metadata"));
+    const struct list_partition_reassignments_response_topics moves = moves_now(c);
+
+    for (int32_t i = 0; i < m.topics.len; i++) {
+        for (int32_t k = 0; k < m.topics.at[i].partitions.len; k++) {
+            const struct metadata_response_partition *p = &m.topics.at[i].partitions.at[k];
+
+            count +=
+                p->isr_nodes.len < p->replica_nodes.len &&
+                needs_node(p, node, moves_find(&moves, m.topics.at[i].name, p->partition_index));
+        }
+    }
+    if (count > 0) {
+        cli_note(c,
+                 "warning: do not stop node %d yet: %d partition%s may have no majority "
+                 "without it; see 'weir cluster health'",
+                 node, count, count == 1 ? "" : "s");
+    }
+    return CLI_OK;
+}
+
 int command_cluster_maintenance(struct cli *c)
 {
     struct alter_balancer_request rq = {.action = cli_has(c, CLI_OPT_OFF) ? BALANCER_END_MAINTENANCE
@@ -121,6 +166,7 @@ int command_cluster_maintenance(struct cli *c)
         CLI_TRY(count_led(c, rq.node_id, &led));
     } while (led.replicated > 0 && ++polls < LEADERS_POLLS_MAX &&
              client_wait(c->client, LEADERS_POLL_MS));
+    CLI_TRY(warn_about_majorities(c, rq.node_id));
     if (led.unreplicated > 0) {
         cli_note(c,
                  "warning: node %d has the only replica of %d partition%s, which will be offline "
