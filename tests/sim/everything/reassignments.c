@@ -1,7 +1,11 @@
 /* tests/sim/everything/reassignments.c: any partition gets other replicas, or its reassignment is cancelled.
  *
  * A partition keeps at least two replicas, because disks are lost, and an internal one three, because health demands it.
+ *
+ * PROMOTED  With five brokers, one partition may enter the faults with a fourth voter, while a fifth replica is throttled. It must keep
+ *           every acknowledged record at its offset.
  */
+#include "broker/image/features.h"
 #include "broker/replica/raft_group_internal.h"
 #include "schema/alter_partition_reassignments.h"
 #include "tests/sim/everything/replicas.h"
@@ -38,13 +42,12 @@ static void interrupt(struct move m)
     }
 }
 
-static void act(struct world *w, void *state)
+static void move_any(struct world *w)
 {
     const struct image *image = replicas_image(w);
     struct alter_partition_reassignments_request rq;
     struct alter_partition_reassignments_response rs;
 
-    (void)state;
     if (image == NULL || image_topic_count(image) == 0 || !world_chance(w, MOVE_PERCENT)) {
         return;
     }
@@ -75,4 +78,113 @@ static void act(struct world *w, void *state)
     }
 }
 
-const struct part reassignments_part = {.act = act};
+/* ---- a promoted replica ---- */
+
+#define TOPIC "promoted"
+#define RATE  "follower.replication.throttled.rate"
+
+enum { FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
+
+struct promoted {
+    bool is_on;
+    int32_t sent, acknowledged, found;
+    int64_t offsets[RECORDS_MAX]; /* by the record's one byte; -1 if not acknowledged */
+};
+
+static void draw(struct world *w, void *state)
+{
+    /* The balancer's part waits for its drain before the throttle is lifted. */
+    ((struct promoted *)state)->is_on =
+        w->cluster.count > SLOW && !world_has(w, "balancer") && world_option(w, "promoted", 80);
+}
+
+static void write_one(struct world *w, struct promoted *p)
+{
+    const uint8_t value = (uint8_t)p->sent;
+    const struct script_ack ack = script_try_produce(
+        w->admin, TOPIC, 0, &(struct batch_builder_record){.value = {&value, 1}}, 1);
+
+    p->offsets[p->sent++] = ack.error == KAFKA_NONE ? ack.offset : -1;
+    p->acknowledged += ack.error == KAFKA_NONE;
+}
+
+static bool is_promoted(void *context)
+{
+    const struct partition *p = replicas_leader(context, TOPIC, 0);
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool is_settled;
+    const int count = p == NULL ? 0 : replica_members(&p->replica, members, &is_settled);
+    int voters = 0;
+
+    for (int i = 0; i < count; i++) {
+        voters += members[i].voter;
+    }
+    return count == 5 && voters == 4;
+}
+
+static void start(struct world *w, void *state)
+{
+    struct promoted *p = state;
+
+    p->is_on = p->is_on && image_allows(replicas_image(w), FEATURE_LEVEL_8);
+    if (!p->is_on) {
+        return;
+    }
+    script_set_broker_config(w->admin, SLOW, RATE, "1");
+    script_create(w->admin, &(struct script_topic){TOPIC,
+                                                   1,
+                                                   {0, 1, 2},
+                                                   3,
+                                                   {"follower.replication.throttled.replicas",
+                                                    "0:4", "retention.ms", "-1"}});
+    while (p->sent < OLD_RECORDS) {
+        write_one(w, p);
+    }
+    script_reassign(w->admin, &(struct script_topic){TOPIC, 1, {FAST, 0, SLOW}, 3, {NULL}});
+    SCENARIO_CHECK(sim_run_until(w->sim, is_promoted, w, 10 * SECOND_US), "no replica is promoted");
+}
+
+static void act(struct world *w, void *state)
+{
+    struct promoted *p = state;
+
+    move_any(w);
+    if (p->is_on && p->sent < RECORDS_MAX && world_chance(w, WRITE_PERCENT)) {
+        write_one(w, p);
+    }
+}
+
+static void quiet(struct world *w, void *state)
+{
+    if (((struct promoted *)state)->is_on) {
+        script_set_broker_config(w->admin, SLOW, RATE, "1000000000");
+    }
+}
+
+static void find(void *context, const struct script_record *r)
+{
+    struct promoted *p = context;
+
+    SCENARIO_CHECK(r->value.len == 1 && r->value.at[0] < p->sent, "a record that was never sent");
+    p->found += p->offsets[r->value.at[0]] == r->offset;
+}
+
+static void verify(struct world *w, void *state)
+{
+    struct promoted *p = state;
+
+    if (p->is_on) {
+        p->found = 0;
+        script_read_all(w->admin,
+                        &(struct script_reader){.topic = TOPIC, .take = find, .context = p});
+        SCENARIO_CHECK(p->found == p->acknowledged, "%d of %d acknowledged records remain",
+                       p->found, p->acknowledged);
+    }
+}
+
+const struct part reassignments_part = {.state_bytes = sizeof(struct promoted),
+                                        .draw = draw,
+                                        .start = start,
+                                        .act = act,
+                                        .quiet = quiet,
+                                        .verify = verify};
