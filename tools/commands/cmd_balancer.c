@@ -112,14 +112,16 @@ static bool needs_node(const struct metadata_response_partition *p, int32_t node
 
     for (int32_t i = 0; move != NULL && i < move->adding_replicas.len; i++) {
         const int32_t id = move->adding_replicas.at[i];
-        /* One of several new replicas may have been promoted before it failed. */
+        /* One of several new replicas may vote outside the ISR: it has failed, or has just given up the leadership. */
         const bool may_vote =
-            move->adding_replicas.len > 1 && numbers_have(&p->offline_replicas, id);
+            move->adding_replicas.len > 1 && (id == node || numbers_have(&p->offline_replicas, id));
 
         voters -= !may_vote && !numbers_have(&p->isr_nodes, id);
     }
+    const int32_t others = p->isr_nodes.len - numbers_have(&p->isr_nodes, node);
+
     /* One of two replicas continues alone. */
-    return voters > 2 && numbers_have(&p->isr_nodes, node) && (p->isr_nodes.len - 1) * 2 <= voters;
+    return voters > 2 && numbers_have(&p->replica_nodes, node) && others * 2 <= voters;
 }
 
 static int warn_about_majorities(struct cli *c, int32_t node)
