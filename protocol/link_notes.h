@@ -9,18 +9,21 @@
 #define LINK_NOTE_REPEATED "Some finished jobs of topic "
 /* Begins a note of the same step about running groups that get the mirror's first offset. */
 #define LINK_NOTE_UNCOMMITTED "The source has no commit of "
-/* These two begin the notes about groups that may need that offset, and lack it. */
+/* These two begin the notes about groups that may need that offset, and lack it. The second is only a warning. */
 #define LINK_NOTE_UNKNOWN_TOPICS "The source does not list the topics of "
 #define LINK_NOTE_UNREAD         "The link cannot tell which groups lack a commit"
 /* Ends the last note of a step that has too many. */
 #define LINK_NOTE_OMITTED " more notes are not shown."
 
-#define LINK_UNKNOWN_GROUPS_ADVICE                                                              \
-    "If the source is running, see `weir link status` and try again. Otherwise use `weir link " \
-    "failover --force`, and start the consumers with auto.offset.reset=earliest."
+/* Older commands have no --force. */
+#define LINK_FORCE_ADVICE                                                                    \
+    "`weir link failover --force` (with an older command, run `weir link alter LINK --skip " \
+    "offsets` first)"
+#define LINK_UNKNOWN_GROUPS_ADVICE                                               \
+    "If the source is running, see `weir link status` and try again. Otherwise " \
+    "use " LINK_FORCE_ADVICE ", and start the consumers with auto.offset.reset=earliest."
 
 static inline bool link_note_stops_failover(struct bytes note)
 {
-    return bytes_starts_with(note, BYTES(LINK_NOTE_UNKNOWN_TOPICS)) ||
-           bytes_starts_with(note, BYTES(LINK_NOTE_UNREAD));
+    return bytes_starts_with(note, BYTES(LINK_NOTE_UNKNOWN_TOPICS));
 }

@@ -9,6 +9,7 @@
 #include "broker/queues/bands/bands.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_settings.h"
+#include "protocol/first_offsets.h"
 
 #include <stdlib.h>
 
@@ -228,8 +229,13 @@ static void merge_offset(struct merge *m, struct saved_position p, void *own, co
 
     p.partition = from->partition;
     if (is_new) {
-        *(struct saved_groups_offset *)own = (struct saved_groups_offset){
-            .partition = p.partition, .offset = add(m, p, from->offset), .metadata = BYTES("")};
+        const struct bytes mark =
+            marks_first_offset(from->metadata) ? from->metadata : FIRST_OFFSET_WAITING;
+
+        *(struct saved_groups_offset *)own =
+            (struct saved_groups_offset){.partition = p.partition,
+                                         .offset = add(m, p, from->offset),
+                                         .metadata = m->from->marks_offsets ? mark : BYTES("")};
     }
 }
 
@@ -252,7 +258,8 @@ static void merge_uncommitted(struct merge *m, struct saved_position p,
     const struct saved_groups_offsets all = saved_groups_offsets_new(from->arena, partition_count);
 
     for (int32_t i = 0; i < all.len; i++) {
-        all.at[i] = (struct saved_groups_offset){.partition = i};
+        all.at[i] =
+            (struct saved_groups_offset){.partition = i, .metadata = FIRST_OFFSET_UNCOMMITTED};
     }
     MERGE(m, p, to->offsets, all, offset_order, merge_offset);
 }

@@ -27,6 +27,7 @@ struct later_positions {
     bool (*wants_uncommitted)(void *context, const struct saved_position *p);
     void *context;
     struct arena *arena; /* is reset after each section */
+    bool marks_offsets;  /* see protocol/first_offsets.h */
 };
 
 /* Adds the positions that only a later checkpoint of the same cluster has. After a failure `cp` is unchanged. */

@@ -1,4 +1,4 @@
-/* broker/coordinators/rewind_monitor.c: sends one OffsetForLeaderEpoch for each unchecked offset.
+/* broker/coordinators/rewind_monitor.c: sends one OffsetForLeaderEpoch or ListOffsets for each unchecked offset.
  *
  * A pass lists the offsets page by page. It skips those that have failed, so that an offline partition holds up no other one.
  */
@@ -8,6 +8,7 @@
 #include "schema/apis.h"
 
 enum { PAGE_OFFSETS = 256, ARENA_BYTES = 32 << 20, RETRY_US = 250 * US_PER_MS, CALL_US = US_PER_S };
+enum { AT_EARLIEST = -2 };
 
 static task_step ask_next, answered;
 
@@ -38,11 +39,43 @@ static void list_page(struct task *t)
     }
 }
 
+static void start_listed(struct task *t)
+{
+    struct rewind_monitor *m = monitor_of(t);
+    const struct list_offsets_response_partition *p =
+        t->err == OK && m->listed.topics.len == 1 && m->listed.topics.at[0].partitions.len == 1
+            ? m->listed.topics.at[0].partitions.at
+            : NULL;
+
+    m->failed += p == NULL || p->error_code != KAFKA_NONE || p->offset < 0 ||
+                 !offsets_rewind(m->groups, &m->offsets[m->at], p->offset);
+    m->at++;
+    ask_next(t);
+}
+
+static void ask_start(struct task *t, const struct unchecked_offset *u, int32_t leader_epoch)
+{
+    struct list_offsets_request_partition partition = {.partition_index = u->partition,
+                                                       .current_leader_epoch = leader_epoch,
+                                                       .timestamp = AT_EARLIEST,
+                                                       .weir_time_of_offset = -1};
+    struct list_offsets_request_topic topic = {.name = u->topic, .partitions = {&partition, 1}};
+    const struct list_offsets_request in = {.replica_id = -1, .topics = {&topic, 1}};
+
+    task_call(t,
+              (struct task_call){.to = task_leader(u->topic_id, u->partition),
+                                 .api = API_LIST_OFFSETS,
+                                 .in = &in,
+                                 .out = &monitor_of(t)->listed,
+                                 .timeout_us = CALL_US},
+              start_listed);
+}
+
 static void ask_next(struct task *t)
 {
     struct rewind_monitor *m = monitor_of(t);
 
-    for (; m->at < m->count && !t->core->stopping; m->at++, m->failed++) {
+    for (; m->at < m->count && !t->core->stopping; m->at++) {
         const struct unchecked_offset *u = &m->offsets[m->at];
         const struct image_topic *known = image_topic_by_id(t->core->image, u->topic_id);
         struct offset_for_leader_epoch_request_partition partition = {
@@ -55,8 +88,14 @@ static void ask_next(struct task *t)
                                                               .partitions = {&partition, 1}};
         const struct offset_for_leader_epoch_request in = {.replica_id = -1, .topics = {&topic, 1}};
 
-        /* A leader from before the recovery may still have the lost records. */
-        if (partition.current_leader_epoch >= u->forced_term) {
+        if (u->check == OFFSET_CHECK_PROMOTED) {
+            m->failed += !offsets_rewind(m->groups, u, -1);
+        } else if (partition.current_leader_epoch < u->forced_term) {
+            m->failed++; /* a leader from before the recovery may still have the lost records */
+        } else if (u->check == OFFSET_CHECK_START) {
+            ask_start(t, u, partition.current_leader_epoch);
+            return;
+        } else {
             task_call(t,
                       (struct task_call){.to = task_leader(u->topic_id, u->partition),
                                          .api = API_OFFSET_FOR_LEADER_EPOCH,

@@ -1,4 +1,4 @@
-/* broker/coordinators/rewind_monitor.h: asks partition leaders which records have survived a forced recovery.
+/* broker/coordinators/rewind_monitor.h: asks partition leaders which records have survived a forced recovery, or where a former mirror starts.
  *
  * It passes the results to one group coordinator (groups/offsets/offsets_rewind.h), and runs on that coordinator's core.
  */
@@ -6,6 +6,7 @@
 
 #include "broker/calls/task.h"
 #include "broker/coordinators/groups/offsets/offsets_rewind.h"
+#include "schema/list_offsets.h"
 #include "schema/offset_for_leader_epoch.h"
 
 struct rewind_monitor {
@@ -15,6 +16,7 @@ struct rewind_monitor {
     int32_t count, at;
     int32_t failed; /* offsets that this pass has left unchecked */
     struct offset_for_leader_epoch_response response;
+    struct list_offsets_response listed;
 };
 
 void rewind_monitor_init(struct rewind_monitor *m, struct core *c, struct groups *g);

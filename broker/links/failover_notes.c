@@ -76,14 +76,14 @@ void failover_notes_load(struct step_report *to, const struct link_record *link)
     failover_notes_add(to, link->failover_notes);
 }
 
-bool failover_notes_allow_failover(const struct link_record *link)
+bool failover_notes_stop_failover(const struct link_record *link)
 {
-    bool allows = bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD);
-
-    for (struct bytes rest = link->failover_notes, note; allows && next_note(&rest, &note);) {
-        allows = !link_note_stops_failover(note);
+    for (struct bytes rest = link->failover_notes, note; next_note(&rest, &note);) {
+        if (link_note_stops_failover(note)) {
+            return true;
+        }
     }
-    return allows;
+    return false;
 }
 
 void failover_notes_add(struct step_report *to, struct bytes notes)
@@ -92,6 +92,7 @@ void failover_notes_add(struct step_report *to, struct bytes notes)
         struct bytes known = buf_view(&to->notes), own;
         bool is_wanted = bytes_starts_with(note, BYTES(LINK_NOTE_EXPIRING)) ||
                          bytes_starts_with(note, BYTES(LINK_NOTE_UNCOMMITTED)) ||
+                         bytes_starts_with(note, BYTES(LINK_NOTE_UNREAD)) ||
                          link_note_stops_failover(note);
 
         while (is_wanted && next_note(&known, &own)) {

@@ -18,8 +18,8 @@ void failover_notes_uncommitted(struct step_report *to, struct bytes group, stru
 void failover_notes_unknown(struct step_report *to, struct bytes group, int32_t count);
 /* Adds the stored notes, or one that says that there are none. An ended link has none. */
 void failover_notes_load(struct step_report *to, const struct link_record *link);
-/* Do the stored notes show that the topics of all running groups were known? */
-bool failover_notes_allow_failover(const struct link_record *link);
+/* Do the stored notes name a running group whose topics are unknown? */
+bool failover_notes_stop_failover(const struct link_record *link);
 /* Adds the failover notes among `notes` that the report lacks. */
 void failover_notes_add(struct step_report *to, struct bytes notes);
 /* Returns the report's failover notes for a record. The caller checks the arena. */

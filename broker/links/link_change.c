@@ -141,7 +141,16 @@ static void ask_again(struct checkpoint_wait *w)
     if (task_retry(&w->task, APPLY_POLL_US, ask_task)) {
         return;
     }
-    if (image_link_checkpoint(w->task.core->image, c->link_id) == NULL) {
+    const struct link_record *link = image_link_by_id(w->task.core->image, c->link_id);
+    const bool is_plain = image_link_checkpoint(w->task.core->image, c->link_id) == NULL;
+
+    if (link == NULL || link_skips_step(link, &link_sync_offsets) ||
+        (is_plain && !c->lacks_topics && !failover_notes_stop_failover(link))) {
+        c->has_given_up = true;
+        submit(c);
+        return;
+    }
+    if (is_plain) {
         link_change_refuse(
             c, KAFKA_POLICY_VIOLATION,
             BYTES("Nothing was changed, because the link cannot tell which groups lack a commit "
@@ -150,7 +159,7 @@ static void ask_again(struct checkpoint_wait *w)
         link_change_refuse(c, KAFKA_REQUEST_TIMED_OUT,
                            BYTES("Nothing was changed, because some groups or queues are not at "
                                  "the link's checkpoint yet. See `weir link status` and try again, "
-                                 "or accept that with `weir link failover --force`."));
+                                 "or accept that with " LINK_FORCE_ADVICE "."));
     }
     if (c->result_count != NULL) {
         *c->result_count = 0;
@@ -158,17 +167,16 @@ static void ask_again(struct checkpoint_wait *w)
     request_release(c->rq);
 }
 
-/* A broker that does not run the task reports no steps. */
-static bool knows_groups(const struct link_status_response *status)
+static bool lacks_topics(const struct link_status_response *status)
 {
     for (int32_t i = 0; i < status->steps.len; i++) {
         for (int32_t k = 0; k < status->steps.at[i].notes.len; k++) {
             if (link_note_stops_failover(status->steps.at[i].notes.at[k])) {
-                return false;
+                return true;
             }
         }
     }
-    return status->steps.len > 0;
+    return false;
 }
 
 static void task_responded(struct task *t)
@@ -178,8 +186,12 @@ static void task_responded(struct task *t)
         image_link_checkpoint(t->core->image, w->change->link_id);
 
     w->change->applied_revision = t->err == OK ? w->status.applied_revision : 0;
-    w->change->knows_groups = t->err == OK && knows_groups(&w->status);
-    if (head == NULL ? w->change->knows_groups : head->revision == w->change->applied_revision) {
+    if (t->err == OK && w->status.steps.len > 0) { /* otherwise that broker does not run the task */
+        w->change->has_asked = true;
+        w->change->lacks_topics = lacks_topics(&w->status);
+    }
+    if (head == NULL ? w->change->has_asked && !w->change->lacks_topics
+                     : head->revision == w->change->applied_revision) {
         submit(w->change);
     } else {
         ask_again(w);
@@ -230,11 +242,17 @@ bool link_change_is_applied(const struct metadata *m, struct link_change *c,
 {
     const struct link_checkpoint_record *head =
         image_link_checkpoint(metadata_draft(m), link->link_id);
+    const bool knows_topics = c->has_asked
+                                  ? !c->lacks_topics
+                                  : bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD) &&
+                                        !failover_notes_stop_failover(link);
 
+    if (c->has_given_up) {
+        return true;
+    }
     c->link_id = link->link_id;
     c->is_waiting = head != NULL ? head->revision != c->applied_revision
-                                 : !c->knows_groups && !failover_notes_allow_failover(link) &&
-                                       !link_skips_step(link, &link_sync_offsets) &&
+                                 : !knows_topics && !link_skips_step(link, &link_sync_offsets) &&
                                        link_count_read_only(metadata_draft(m), link) > 0;
     return !c->is_waiting;
 }

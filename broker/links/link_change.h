@@ -27,7 +27,8 @@ struct link_change {
     struct checkpoint_wait *wait;
     struct uuid link_id;
     int64_t applied_revision;
-    bool knows_groups;
+    bool has_asked, lacks_topics; /* the task has said whether it knows what all groups read */
+    bool has_given_up;
 };
 
 /* Copies `c` into the request's arena, and holds the request until the audited change is done. */

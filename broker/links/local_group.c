@@ -18,7 +18,7 @@ static int64_t first_offset(const struct group_sync *g, const struct group_posit
 
 static void begin_comparison(struct group_sync *g)
 {
-    g->reads_mirror = g->has_extra = false;
+    g->reads_mirror = false;
     for (int32_t i = 0; i < g->group->read.len; i++) {
         struct group_position *p = &g->group->read.at[i];
 
@@ -32,11 +32,9 @@ static void note_position(struct group_sync *g, struct uuid topic_id, int32_t pa
 {
     const struct image_topic *topic = image_topic_by_id(g->step.context->image, topic_id);
     struct group_position *p = group_positions_find(g->group->read, topic_id, partition);
-    const bool is_mirror = topic != NULL && step_find_mirror(g->step.context, topic->name) != NULL;
 
-    g->reads_mirror |= is_mirror;
+    g->reads_mirror |= topic != NULL && step_find_mirror(g->step.context, topic->name) != NULL;
     if (p == NULL) {
-        g->has_extra |= is_mirror;
         return;
     }
     p->local = error == KAFKA_NONE ? offset : -1;

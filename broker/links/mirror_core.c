@@ -19,6 +19,8 @@
 #include "protocol/reused_offsets.h"
 #include "storage/plog_raft.h"
 #include "storage/retention.h"
+#include "storage/several_disks.h"
+#include "storage/store.h"
 
 enum {
     PARTITIONS_PER_TURN = 256,
@@ -262,6 +264,27 @@ static enum err lead(struct mirror_partition *m, const struct mirror_record *rec
     return OK;
 }
 
+/* After a failover, some groups start at the very records that retention deletes next. They get as much time as a new record. */
+static bool holds_retention(const struct mirror_partition *m)
+{
+    enum { HOLD_MS_MAX = 3600 * 1000 };
+    const struct partition *p = m->partition;
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+    const int64_t since_ms = record == NULL                        ? m->failed_over_ms
+                             : record->state == MIRROR_FAILED_OVER ? record->state_ms
+                                                                   : 0;
+    const int64_t age_ms = p->core->wall_ms - since_ms, ms = p->settings.retention_ms,
+                  bytes = p->settings.retention_bytes;
+    const struct mirror_entry log = plog_mirror(p->log, NULL);
+
+    if (since_ms == 0 || MAX(age_ms, -age_ms) >= HOLD_MS_MAX || (ms >= 0 && age_ms >= ms) ||
+        store_is_full(plog_store(p->log))) {
+        return false;
+    }
+    return bytes < 0 || log.mode == MIRROR_LOG_COPYING ||
+           plog_bytes_from(p->log, MAX(log.offset, plog_start(p->log))) < (uint64_t)bytes;
+}
+
 static bool needs_state(const struct partition *p)
 {
     enum mirror_mode mode = plog_mirror(p->log, NULL).mode;
@@ -275,8 +298,11 @@ static void follow(struct mirror_partition *m)
     struct partition *p = m->partition;
 
     if (!needs_state(p)) {
-        partition_unobserve(p, &m->observer);
-        partition_state_free(m);
+        mirror_client_leave(m);
+        if (!holds_retention(m)) {
+            partition_unobserve(p, &m->observer);
+            partition_state_free(m);
+        }
         return;
     }
     if (image_mirror(p->core->image, p->key.topic_id) != NULL && !mirror_is_orphan(p)) {
@@ -337,7 +363,7 @@ static int64_t retention_bytes(const struct partition_observer *o)
 
     if (mirror_is_writable(record) || mirror_is_restoring(record) ||
         link_skips_step(image_link_by_id(p->core->image, record->link_id), &link_sync_settings)) {
-        return bytes;
+        return holds_retention(m) ? -1 : bytes;
     }
     if (m->client == NULL || mirror_wanted_start(m) <= partition_log_start_min(p)) {
         return -1;
@@ -347,9 +373,15 @@ static int64_t retention_bytes(const struct partition_observer *o)
                (int64_t)plog_bytes_from(p->log, MAX(mirror_wanted_start(m), plog_start(p->log))));
 }
 
+static int64_t retained_from(struct partition_observer *o)
+{
+    return holds_retention(CONTAINER_OF(o, struct mirror_partition, observer)) ? 0 : INT64_MAX;
+}
+
 static const struct partition_hooks hooks = {.moved = moved,
                                              .role_changed = role_changed,
                                              .closed = closed,
+                                             .retained_from = retained_from,
                                              .retention_bytes = retention_bytes};
 
 struct mirror_partition *mirror_partition_of(const struct partition *p)
@@ -413,7 +445,13 @@ static void record_changed(void *core, const void *old, const void *now)
 
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
         struct partition *p = partition_find(c, &topic->id, i);
+        struct mirror_partition *m = mirror_partition_of(p);
 
+        if (m != NULL && now == NULL && !mirror_is_restoring(record)) {
+            m->failed_over_ms = record->state == MIRROR_PROMOTED      ? 0
+                                : record->state == MIRROR_FAILED_OVER ? record->state_ms
+                                                                      : c->wall_ms;
+        }
         if (p != NULL) {
             mirrors_partition_configured(p);
         }

@@ -35,6 +35,7 @@ struct mirror_position {
 
 /* Exists on every replica of a topic with a mirror record. */
 struct mirror_partition {
+    int64_t failed_over_ms; /* once the link is deleted; 0: unknown, or no failover */
     struct partition_observer observer;
     struct partition *partition;
     struct list_link link, due_link;

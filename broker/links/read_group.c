@@ -66,11 +66,11 @@ static void end_reading(struct group_sync *g, int32_t topic_count)
     }
     group_positions_sort(g->group->read);
     g->group->is_gone = g->group->coordinator < 0 && topic_count <= 0 && task_failure(t) == NULL;
-    g->group->is_read = task_failure(t) == NULL;
     g->reading->count += g->has_offsets;
-    if (g->group->consumers == CONSUMERS_NONE || g->group->is_share ||
-        g->step.context->is_dry_run || task_failure(t) != NULL) {
+    if (g->group->is_share || g->step.context->is_dry_run || task_failure(t) != NULL) {
         group_sync_end(t);
+    } else if (g->group->consumers == CONSUMERS_NONE) {
+        group_sync_check_stopped(g);
     } else {
         group_sync_check_subscriptions(g);
     }

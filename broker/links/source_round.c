@@ -366,7 +366,6 @@ static void promotion_stored(struct task *task)
 void source_round_end(struct link_task *t, uint64_t pause_us)
 {
     t->standby->final_us = 0;
-    t->standby->ends_promotion = false;
     link_steps_cancel(&t->steps);
     source_query_cancel(&t->query);
     link_filter_deinit(&t->filter);

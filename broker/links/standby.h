@@ -58,8 +58,7 @@ struct standby {
     enum standby_mode mode;
     struct link_filter filter;
     uint64_t pause_us;
-    uint64_t final_us;   /* a promotion waits for a checkpoint from this time on; 0: none does */
-    bool ends_promotion; /* from standby_poll_final() until that source round ends */
+    uint64_t final_us; /* a promotion waits for a checkpoint from this time on; 0: none does */
 
     /* Fetching. */
     struct outbound *source; /* NULL until needed */

@@ -9,6 +9,7 @@
 #include "broker/checkpoint/positions.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/links/failover_notes.h"
+#include "protocol/first_offsets.h"
 
 #include <stdlib.h>
 
@@ -100,14 +101,9 @@ static int64_t start_of(void *search, const struct saved_position *p)
                p->partition >= 0 && p->partition < starts.len ? starts.at[p->partition] : 0);
 }
 
-/* A promotion is like a restart of the consumers on the source, where their reset policy would decide too. While it still waits for
- * records, it can turn into a failover. */
 static bool wants_uncommitted(void *search, const struct saved_position *p)
 {
-    const struct position_search *x = search;
-    const struct reported_mirror *m = mirror_of(x, p);
-
-    return m != NULL && !(m->record->state == MIRROR_PROMOTING && x->standby->ends_promotion);
+    return mirror_of(search, p) != NULL;
 }
 
 enum err standby_add_new_groups(struct standby *s, struct cluster_checkpoint *cp)
@@ -115,7 +111,7 @@ enum err standby_add_new_groups(struct standby *s, struct cluster_checkpoint *cp
     struct position_search x;
     struct arena scratch;
     const struct later_positions from = {&s->fetch.newest, start_of, wants_uncommitted, &x,
-                                         &scratch};
+                                         &scratch,         true};
 
     begin_search(&x, s, false);
     arena_init(&scratch, x.arena.bytes_max);
@@ -202,7 +198,8 @@ static bool has_progress(const struct reported_mirror *m, const struct saved_pos
 {
     const struct link_status_response_partition *status = m->partitions[p->partition].status;
 
-    return p->is_share || status == NULL || p->offset > status->start_offset;
+    return p->is_share ||
+           (!marks_first_offset(p->detail) && (status == NULL || p->offset > status->start_offset));
 }
 
 static void hash_promoted(void *search, const struct saved_position *p)

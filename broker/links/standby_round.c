@@ -508,7 +508,6 @@ enum standby_final standby_poll_final(struct standby *s)
     }
     if (s->final_us == 0) {
         s->final_us = now_us + 1;
-        s->ends_promotion = true;
         link_round_wake(&s->round);
     }
     if (s->tried_us >= s->final_us) {

@@ -9,6 +9,7 @@
 #include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
+#include "protocol/first_offsets.h"
 #include "schema/apis.h"
 
 #include <stdlib.h>
@@ -156,8 +157,9 @@ static void plan_commit(struct group_sync *g)
                 .name = topic->name, .topic_id = p->topic_id, .partitions.at = out};
         }
         out->partition_index = p->partition;
-        out->committed_metadata =
-            g->is_interim && p->interim != p->offset ? BYTES("") : p->metadata;
+        out->committed_metadata = g->is_interim && !p->is_uncommitted && p->interim != p->offset
+                                      ? FIRST_OFFSET_WAITING
+                                      : p->metadata;
         out++;
         topics->at[topics->len - 1].partitions.len++;
     }
@@ -200,12 +202,10 @@ static void store_checked(struct task *t)
         g->send = group_sync_end;
     } else if (g->group->is_gone) {
         g->send = g->group->is_share ? describe_deleted : delete_offsets;
-    } else if (is_final && g->has_extra && task_failure(t) == NULL) {
-        g->send = delete_offsets;
     } else {
-        g->send = !has_offsets ? group_sync_end : g->group->is_share ? describe_locally : commit;
+        g->send = g->group->is_share ? describe_locally : commit;
     }
-    task_sleep(&g->step.task, 0, g->send);
+    task_sleep(&g->step.task, 0, has_offsets || g->group->is_gone ? g->send : group_sync_end);
 }
 
 static void store(struct group_sync *g)
@@ -213,18 +213,10 @@ static void store(struct group_sync *g)
     group_sync_check_finished(g, store_checked);
 }
 
-/* A promotion is like a restart of the consumers on the source, so it deletes the first offsets that were stored for a failover. */
 void group_sync_store(struct group_sync *g)
 {
-    const struct step_context *context = g->step.context;
-
-    g->is_interim = g->has_extra = false;
-    if (context->is_final && g->group->is_read && g->group->was_copied && !g->group->is_share &&
-        image_allows(context->image, FEATURE_LEVEL_7)) {
-        group_sync_compare(g, store_checked);
-    } else {
-        store(g);
-    }
+    g->is_interim = false;
+    store(g);
 }
 
 static void store_compared(struct task *t)
@@ -312,7 +304,8 @@ static bool is_behind(const struct offset_commit_request_topic *wanted,
 
     for (int32_t i = 0; !behind && i < local->partitions.len; i++) {
         behind =
-            local->partitions.at[i].committed_offset < wanted->partitions.at[i].committed_offset;
+            local->partitions.at[i].committed_offset < wanted->partitions.at[i].committed_offset ||
+            bytes_equal(local->partitions.at[i].metadata, FIRST_OFFSET_UNCOMMITTED);
     }
     return behind;
 }
@@ -523,7 +516,7 @@ static void altered(struct task *t)
     group_sync_end_locally(g, error);
 }
 
-/* ---- groups and offsets that the source lacks ---- */
+/* ---- groups that the source has deleted ---- */
 
 static void end_deletion(struct group_sync *g, enum kafka_error error)
 {
@@ -606,38 +599,9 @@ static void describe_deleted(struct task *t)
 static void offsets_deleted(struct task *t)
 {
     struct group_sync *g = group_sync_of(t);
-    const enum kafka_error error = g->imported.results.len == 1 ? g->imported.results.at->error_code
-                                                                : KAFKA_UNKNOWN_SERVER_ERROR;
 
-    if (g->group->is_gone) {
-        end_deletion(g, error);
-    } else if (error == KAFKA_NONE || means_active(error)) {
-        g->send = g->commit.topics.len > 0 ? commit : group_sync_end;
-        g->send(t);
-    } else {
-        group_sync_end_locally(g, error);
-    }
-}
-
-static struct import_groups_request_topics planned_topics(const struct group_sync *g)
-{
-    struct arena *arena = g->step.task.arena;
-    const struct import_groups_request_topics all =
-        import_groups_request_topics_new(arena, g->commit.topics.len);
-
-    for (int32_t i = 0; i < all.len; i++) {
-        const struct offset_commit_request_partitions from = g->commit.topics.at[i].partitions;
-
-        all.at[i].topic_id = g->commit.topics.at[i].topic_id;
-        all.at[i].offsets = import_groups_request_offsets_new(arena, from.len);
-        for (int32_t k = 0; k < all.at[i].offsets.len; k++) {
-            all.at[i].offsets.at[k] =
-                (struct import_groups_request_offset){.partition = from.at[k].partition_index,
-                                                      .offset = from.at[k].committed_offset,
-                                                      .metadata = from.at[k].committed_metadata};
-        }
-    }
-    return all;
+    end_deletion(g, g->imported.results.len == 1 ? g->imported.results.at->error_code
+                                                 : KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -645,7 +609,7 @@ static int compare_ids(const void *a, const void *b)
     return uuid_compare(*(const struct uuid *)a, *(const struct uuid *)b);
 }
 
-/* Importing g->commit makes the coordinator delete the other offsets that a link has written. */
+/* Importing a group without offsets makes its coordinator delete those that a link has written. */
 static void delete_offsets(struct task *t)
 {
     struct group_sync *g = group_sync_of(t);
@@ -655,8 +619,6 @@ static void delete_offsets(struct task *t)
         .taken_ms = g->reading->read_ms, .follows = true, .groups = {&group, 1}};
 
     arena_reset(t->arena);
-    plan_commit(g);
-    group.topics = planned_topics(g);
     in.scope = uuid_array_new(t->arena, context->topic_count);
     for (int32_t i = 0; i < in.scope.len; i++) {
         in.scope.at[i] = context->topics[i].local->id;

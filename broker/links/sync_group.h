@@ -33,7 +33,6 @@ struct group_sync {
     bool reads_mirror; /* the group has a position here on one of the step's topics */
     bool lacks_end;    /* an offset was left out, because the end of its mirror is unknown */
     bool has_offsets;
-    bool has_extra; /* the group has a position in a mirror that the source lacks */
     struct offset_commit_request commit;
     union {
         struct {
@@ -102,7 +101,7 @@ static inline void group_sync_end(struct task *t)
 
 void group_sync_fail(struct group_sync *g, const char *verb, const char *where,
                      enum kafka_error error);
-/* Sets `reads_mirror`, `has_extra`, and `local` and `interim` of each position that was read. After an error it ends without calling next(). */
+/* Sets `reads_mirror`, and `local` and `interim` of each position that was read. After an error it ends without calling next(). */
 void group_sync_compare(struct group_sync *g, task_step *next);
 /* Reports the jobs that are finished after the start offsets, and fails a promotion that would make them dead letters. It may call next()
  * at once, or end without calling it. */
@@ -110,6 +109,8 @@ void group_sync_check_finished(struct group_sync *g, task_step *next);
 /* Asks which topics the members read. Except in a promotion, adds to `read` the mirror's first offset wherever they have no commit. Then
  * it ends. Not for a dry run. */
 void group_sync_check_subscriptions(struct group_sync *g);
+/* Does the same for a group without members, in the topics where it still has such offsets here. */
+void group_sync_check_stopped(struct group_sync *g);
 void group_sync_ask_coordinator(struct group_sync *g, struct task_call how, task_step *next);
 /* Repeats g->send, or reports the coordinator's error and ends. */
 void group_sync_end_locally(struct group_sync *g, enum kafka_error error);

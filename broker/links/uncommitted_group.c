@@ -6,6 +6,7 @@
 
 #include "base/sort.h"
 #include "broker/coordinators/groups/consumer/consumer_protocol.h"
+#include "protocol/first_offsets.h"
 #include "schema/apis.h"
 
 static void check_topic(struct group_sync *g, struct bytes name)
@@ -94,7 +95,7 @@ static void add_first_offsets(struct group_sync *g)
         const struct uuid id = g->group->topics.at[i];
         struct group_position p = {.topic_id = id,
                                    .mirror_epoch = group_sync_mirror_epoch(g, id),
-                                   .metadata = BYTES(""),
+                                   .metadata = FIRST_OFFSET_UNCOMMITTED,
                                    .is_uncommitted = true};
         const struct link_topic *t = group_sync_topic(g, &p);
 
@@ -134,6 +135,34 @@ static void described(struct task *t)
     }
     arena_reset(t->arena);
     group_sync_end(t);
+}
+
+static void stopped_compared(struct task *t)
+{
+    struct group_sync *g = group_sync_of(t);
+    const struct offset_fetch_response_group_topics local = g->fetched.groups.at->topics;
+
+    for (int32_t i = 0; i < local.len; i++) {
+        const struct image_topic *topic =
+            image_topic_by_id(g->step.context->image, local.at[i].topic_id);
+
+        for (int32_t k = 0; topic != NULL && k < local.at[i].partitions.len; k++) {
+            if (bytes_equal(local.at[i].partitions.at[k].metadata, FIRST_OFFSET_UNCOMMITTED)) {
+                check_topic(g, topic->name);
+            }
+        }
+    }
+    add_first_offsets(g);
+    group_sync_end(t);
+}
+
+void group_sync_check_stopped(struct group_sync *g)
+{
+    if (g->group->was_copied && !g->group->is_gone && !g->step.context->is_final) {
+        group_sync_compare(g, stopped_compared);
+    } else {
+        group_sync_end(&g->step.task);
+    }
 }
 
 void group_sync_check_subscriptions(struct group_sync *g)

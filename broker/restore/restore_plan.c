@@ -181,8 +181,8 @@ enum err restore_plan_add_positions(struct restore_plan *p)
     struct task *t = &p->reader.store.task;
     struct uncommitted u = {.plan = p};
     struct arena scratch;
-    const struct later_positions from = {&p->reader.checkpoint, start_of, is_restored, &u,
-                                         &scratch};
+    const struct later_positions from = {
+        &p->reader.checkpoint, start_of, is_restored, &u, &scratch, false};
 
     arena_init(&scratch, t->arena->bytes_max);
     scratch.account = t->arena->account;

@@ -13,7 +13,7 @@ from cli import REFUSED, retry, weir
 from links import catch_up, mirror, status, values
 from node import Tests, until
 from standby_guards_test import CONSISTENT, hold_checkpoint
-from standby_limits_test import join, leave_finished_jobs, work
+from standby_limits_test import fetch_offsets, join, leave_finished_jobs, work
 from standby_test import PROMOTE, notes, regions
 
 FAILOVER = ("link", "failover", "dr", "--yes")
@@ -21,8 +21,7 @@ PLAIN = ("--skip", "checkpoint")
 
 
 def offsets(node, group):
-    with Client(node.at) as client:
-        topics = client.call("offset_fetch", 7, group_id=group, topics=None)["topics"]
+    topics = fetch_offsets(node, group)
     return {p["partition_index"]: p["committed_offset"] for topic in topics for p in topic["partitions"]}
 
 
@@ -134,7 +133,10 @@ def the_broker_refuses_if_topics_are_unknown(_):
         assert "group opaque" in weir(west.at, *FAILOVER, "--dry-run", expect=REFUSED)[1]
         for response in (ask(west, action="failover", topics=[{"name": "orders"}]), ask(west, "delete_link", fail_over=True)):
             assert response["error_code"] == "POLICY_VIOLATION" and "--force" in response["error_message"], response
-        weir(west.at, *FAILOVER, "--force")
+        assert "--skip offsets" in response["error_message"]
+        weir(west.at, *FAILOVER, "--force", "--dry-run")
+        weir(west.at, "link", "alter", "dr", "--skip", "offsets")
+        assert ask(west)["error_code"] == "NONE"
         assert skip_nothing(west)
 
 
@@ -225,12 +227,12 @@ def forgotten_notes_do_not_count_as_none(_):
         east.kill9()
         restart(west)
         assert "which jobs" in weir(west.at, *FAILOVER, "mail", expect=REFUSED)[1]
-        assert "which groups" in weir(west.at, *FAILOVER, "orders", expect=REFUSED)[1]
+        assert "which groups" in weir(west.at, *FAILOVER, "orders", "--dry-run")[1]
         west.set("weir.feature.level.max=8")
         restart(west)
         until(lambda: status(west.at, "dr")["state"] == "unreachable")
-        assert ask(west)["error_code"] == "POLICY_VIOLATION"
-        assert "which groups" in weir(west.at, *FAILOVER, "orders", expect=REFUSED)[1]
+        assert "which groups" in weir(west.at, *FAILOVER, "orders")[1]
+        assert offsets(west, "modern") == {0: 0}
         weir(west.at, *FAILOVER, "--force")
 
 

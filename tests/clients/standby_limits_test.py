@@ -24,9 +24,17 @@ def work(node, group, topic, count):
     return weir(node.at, "share", "work", group, topic, "-n", str(count), "--", "sh", "-c", 'read -r job; echo "$job"')[0].split()
 
 
+def fetch_offsets(node, group):
+    """Just after a failover, the coordinator asks its clients to try again."""
+    def fetch():
+        with Client(node.at) as client:
+            response = client.call("offset_fetch", 7, group_id=group, topics=None)
+        return response["error_code"] != "COORDINATOR_LOAD_IN_PROGRESS" and response
+    return until(fetch)["topics"]
+
+
 def offsets(node, group):
-    with Client(node.at) as client:
-        topics = client.call("offset_fetch", 7, group_id=group, topics=None)["topics"]
+    topics = fetch_offsets(node, group)
     return {topic["name"]: topic["partitions"][0]["committed_offset"] for topic in topics}
 
 
@@ -73,6 +81,7 @@ def groups_that_have_not_committed_yet_skip_nothing(folder):
             until(lambda: offsets(west, "classic") == offsets(west, "modern") == {"orders": 0})
             said = weir(west.at, *switch)[1]
             assert ("reset policy" in said) == bool(expected), said
+            assert expected or "has no commit" not in said, said
             until(lambda expected=expected: offsets(west, "classic") == offsets(west, "modern") == expected)
             assert offsets(west, "old") == {"orders": 1}
 
@@ -197,7 +206,7 @@ def a_restart_or_a_deleted_link_does_not_hide_finished_jobs(_):
                 west.start()
                 for command in (delete, ("link", "failover", "dr", "--yes")):
                     assert "cannot tell which jobs" in weir(west.at, *command, expect=REFUSED)[1]
-                assert "which groups" in weir(west.at, "link", "failover", "dr", "orders", "--yes", expect=REFUSED)[1]
+                assert "which groups" in weir(west.at, "link", "failover", "dr", "orders", "--yes")[1]
                 weir(west.at, "link", "failover", "dr", "--yes", "--force")
             else:
                 weir(west.at, "link", "alter", "dr", "--skip", "checkpoint", "--skip", "queue-check")

@@ -166,7 +166,7 @@ def check(cluster):
 
 def fail_over_and_upload(cluster):
     """The failover aborts the open transaction. It works once."""
-    retry(cluster.at, "link", "failover", LINK, COPYING, "--yes", "--force")  # that build did not look for groups without a commit
+    retry(cluster.at, "link", "failover", LINK, COPYING, "--yes")
     for topic in COPYING, PROMOTED, TIERED, RESTORED:
         produce(cluster.at, topic, "new")
     until(lambda: values(cluster.at, COPYING)[:len(MIRRORED) + 1] == [*MIRRORED.values(), "new"])

@@ -66,7 +66,7 @@ def prepare(cluster):
 def check(cluster):
     """It fails over, so it works once."""
     assert values(cluster.at, REVERSED) == KEPT
-    retry(cluster.at, "link", "failover", LINK, "--yes", "--force")  # as in format_6
+    retry(cluster.at, "link", "failover", LINK, "--yes")
     produce(cluster.at, REVERSED, "new")
     assert values(cluster.at, REVERSED)[:len(KEPT) + 1] == [*KEPT, "new"]
     with Client(cluster.members[0].at) as client:

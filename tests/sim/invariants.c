@@ -4,6 +4,7 @@
  */
 #include "tests/sim/invariants.h"
 
+#include "broker/image/link_checkpoints.h"
 #include "broker/partition/partition.h"
 #include "broker/queues/bands/bands.h"
 #include "broker/queues/share_check.h"
@@ -25,6 +26,21 @@ static void check_leader(const struct raft_group *g)
                    g->config.key.partition);
 }
 
+/* A consistent failover reopens the transactions that were open at its checkpoint (broker/links/mirror_rewind.c). */
+static bool was_reopened_at(const struct partition *p, int64_t offset)
+{
+    const struct image *image = p->core->image;
+    const struct mirror_record *m = image_mirror(image, p->key.topic_id);
+    const struct rewind_point point = mirror_rewind_point(image, p->key.topic_id, p->key.partition);
+    bool is_listed = false;
+
+    for (int32_t i = 0; i < point.open.len; i++) {
+        is_listed |= MAX(point.open.at[i].first_offset, plog_start(p->log)) == offset;
+    }
+    return is_listed && mirror_is_truncating(m) && plog_end(p->log) == point.end &&
+           link_checkpoint_stage(image, m->link_id) == CHECKPOINT_REWINDING;
+}
+
 static void check_offsets(const struct partition *p, uint32_t term, struct shown *shown)
 {
     int64_t stable = partition_last_stable(p), high = partition_high_watermark(p);
@@ -33,7 +49,8 @@ static void check_offsets(const struct partition *p, uint32_t term, struct shown
                    "partition %d: start %" PRId64 ", last stable %" PRId64
                    ", high watermark %" PRId64 ", end %" PRId64,
                    p->key.partition, plog_start(p->log), stable, high, plog_end(p->log));
-    SCENARIO_CHECK(term != shown->term || stable >= shown->last_stable,
+    SCENARIO_CHECK(term != shown->term || stable >= shown->last_stable ||
+                       was_reopened_at(p, stable),
                    "the last stable offset of partition %d goes from %" PRId64 " back to %" PRId64,
                    p->key.partition, shown->last_stable, stable);
     if (term >= shown->term) {

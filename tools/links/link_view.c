@@ -4,6 +4,7 @@
  */
 #include "tools/links/link_view.h"
 
+#include "protocol/link_notes.h"
 #include "schema/api_versions.h"
 
 #include <stdlib.h>
@@ -397,6 +398,11 @@ struct bytes link_promotion_note(struct arena *arena,
 
 void link_print_notes(struct cli *c, const struct describe_links_response_link *link)
 {
+    bool is_promoted = link->mirrors.len > 0; /* then no group keeps a first offset */
+
+    for (int32_t i = 0; i < link->mirrors.len; i++) {
+        is_promoted &= link_mirror_is(&link->mirrors.at[i], "promoted");
+    }
     (void)fflush(cli_out(c));
     for (int32_t i = 0; i < link->steps.len; i++) {
         const struct describe_links_response_step *step = &link->steps.at[i];
@@ -407,7 +413,10 @@ void link_print_notes(struct cli *c, const struct describe_links_response_link *
                      BYTES_ARG(cli_plain(c->arena, step->failure)));
         }
         for (int32_t k = 0; k < step->notes.len; k++) {
-            cli_note(c, "warning: %.*s", BYTES_ARG(cli_plain(c->arena, step->notes.at[k])));
+            if (!is_promoted ||
+                !bytes_starts_with(step->notes.at[k], BYTES(LINK_NOTE_UNCOMMITTED))) {
+                cli_note(c, "warning: %.*s", BYTES_ARG(cli_plain(c->arena, step->notes.at[k])));
+            }
         }
     }
 }

@@ -8,11 +8,12 @@
 
 enum { READING_WAIT_MS = 20000, READING_POLL_MS = 500 };
 
-/* May be empty. */
+/* Prefers a note that stops the failover. May be empty. */
 static struct bytes obstacle_of(const struct cli *c,
                                 const struct describe_links_response_link *link)
 {
     const struct describe_links_response_step *step = link_find_step(link, "offsets");
+    struct bytes unread = BYTES("");
     bool has_topics = false;
 
     if (step == NULL || link->checkpoint_revision != 0 ||
@@ -26,8 +27,11 @@ static struct bytes obstacle_of(const struct cli *c,
         if (link_note_stops_failover(step->notes.at[i])) {
             return step->notes.at[i];
         }
+        if (bytes_starts_with(step->notes.at[i], BYTES(LINK_NOTE_UNREAD))) {
+            unread = step->notes.at[i];
+        }
     }
-    return BYTES("");
+    return unread;
 }
 
 int link_check_uncommitted_groups(struct cli *c)
@@ -45,6 +49,11 @@ int link_check_uncommitted_groups(struct cli *c)
             bytes_equal(link->state, BYTES("unreachable"))) {
             const struct bytes why = cli_plain(c->arena, obstacle_of(c, link));
 
+            if (!link_note_stops_failover(why)) {
+                cli_note(c, "warning: %.*s Start the consumers with auto.offset.reset=earliest.",
+                         BYTES_ARG(why));
+                return CLI_OK;
+            }
             return cli_fail(c, CLI_REFUSED,
                             "nothing was changed. %.*s\n  " LINK_UNKNOWN_GROUPS_ADVICE,
                             BYTES_ARG(why));

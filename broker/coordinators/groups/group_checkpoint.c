@@ -32,8 +32,9 @@ static void export_share(const struct share_group *share, struct arena *a,
 }
 
 /* `t` is NULL if this core's image does not have the topic yet. Returns false if an offset is unchecked. */
-static bool export_topic(const struct offsets_topic *stored, const struct image_topic *t,
-                         struct arena *a, struct saved_groups_topic *out)
+static bool export_topic(const struct groups *g, const struct offsets_topic *stored,
+                         const struct image_topic *t, struct arena *a,
+                         struct saved_groups_topic *out)
 {
     const struct committed_offset **offsets = offsets_sorted(a, stored);
 
@@ -46,7 +47,7 @@ static bool export_topic(const struct offsets_topic *stored, const struct image_
         if (offsets_of_other_topic(o, out->topic_id)) {
             continue;
         }
-        if (offsets_is_unchecked(t, o)) {
+        if (offsets_is_unchecked(g, t, o)) {
             return false;
         }
         out->offsets.at[out->offsets.len++] = (struct saved_groups_offset){
@@ -62,7 +63,7 @@ static bool export_offsets(const struct groups *g, const struct group *group, st
 
     out->topics = saved_groups_topics_new(a, (int32_t)group->offsets.topics.len);
     for (int32_t i = 0; topics != NULL && i < out->topics.len; i++) {
-        if (!export_topic(topics[i], image_topic_by_name(groups_image(g), topics[i]->name), a,
+        if (!export_topic(g, topics[i], image_topic_by_name(groups_image(g), topics[i]->name), a,
                           &out->topics.at[i])) {
             return false;
         }

@@ -72,7 +72,7 @@ static void report_offsets(const struct groups *g, const struct group *group, in
         const struct committed_offset *o = offsets_find(g, group, topic->name, i);
 
         reader->offsets.at[i] =
-            o == NULL || offsets_of_other_topic(o, topic->id) || offsets_is_unchecked(topic, o)
+            o == NULL || offsets_of_other_topic(o, topic->id) || offsets_is_unchecked(g, topic, o)
                 ? 0
                 : o->offset;
     }

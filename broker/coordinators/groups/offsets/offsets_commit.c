@@ -18,6 +18,7 @@
 #include "broker/image/backup_restore.h"
 #include "broker/image/cluster_links.h"
 #include "broker/image/link_checkpoints.h"
+#include "protocol/first_offsets.h"
 #include "schema/offset_commit.h"
 
 enum {
@@ -121,7 +122,7 @@ static bool is_too_large(const struct commit *c, struct bytes metadata)
 {
     size_t max = (size_t)MAX(c->metadata_max, 0);
 
-    return metadata.len > max && utf16_units(metadata) > max;
+    return metadata.len > max && utf16_units(metadata) > max && !marks_first_offset(metadata);
 }
 
 /* Calls fn for each partition that exists, until one is in error. */
@@ -279,6 +280,9 @@ static bool skips_copy(struct commit *c, int32_t topic, int32_t at, struct bytes
         c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_OUT_OF_RANGE;
         return true;
     }
+    if (!old->is_copied && old->offset == in->committed_offset && marks_first_offset(metadata)) {
+        return true;
+    }
     return old->is_copied && old->offset == in->committed_offset &&
            bytes_equal(offsets_metadata(old), metadata) &&
            groups_stamp_ms(c->g) - COPY_REFRESH_MS < old->stamp_ms;
@@ -304,6 +308,9 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
     if (is_too_large(c, value.metadata)) {
         c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
         return KAFKA_NONE;
+    }
+    if (!value.weir_copied && marks_first_offset(value.metadata)) {
+        value.metadata = BYTES(""); /* some clients repeat the metadata that they have fetched */
     }
     if (value.weir_copied && skips_copy(c, topic, at, value.metadata)) {
         return KAFKA_NONE;

@@ -15,6 +15,7 @@
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/image/cluster_links.h"
 
 enum { MINUTE_MS = 60 * 1000, EXPIRE_AGAIN_MS = 10 };
 
@@ -177,8 +178,16 @@ static void topic_changed(void *context, const struct image_topic *old,
     }
 }
 
+static void mirror_changed(void *context, const void *old, const void *now)
+{
+    struct groups *g = context;
+
+    g->needs_rewind |= !mirror_is_writable(old) && mirror_is_writable(now);
+}
+
 void offsets_forget_topics(struct groups *g, const struct image *old)
 {
+    image_records_changed(old, groups_image(g), RECORDS_MIRROR, mirror_changed, g);
     image_topics_changed(old, groups_image(g), topic_changed, g);
     if (coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
         run_again(g);

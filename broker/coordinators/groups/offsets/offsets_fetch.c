@@ -81,7 +81,7 @@ static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_requ
         }
         /* The restore may still bring an offset, and without one the consumer would reset its position. */
         f->has_unchecked |= t != NULL && image_is_restoring_topic(groups_image(f->g), t->id);
-        f->has_unchecked |= offsets_is_unchecked(t, o);
+        f->has_unchecked |= offsets_is_unchecked(f->g, t, o);
         answer_stable(f, f->by_id && t != NULL ? t->name : in->name, o, p);
     }
 }
@@ -137,7 +137,7 @@ static void answer_whole_topic(struct offsets_fetch *f, const struct offsets_top
         if (t == NULL || !offsets_of_other_topic(offsets[i], t->id)) {
             out->partitions.at[shown].partition_index = offsets[i]->partition;
             answer_stable(f, topic->name, offsets[i], &out->partitions.at[shown]);
-            if (offsets_is_unchecked(t, offsets[i])) {
+            if (offsets_is_unchecked(f->g, t, offsets[i])) {
                 withhold(f, t, &out->partitions.at[shown]);
             }
             shown++;

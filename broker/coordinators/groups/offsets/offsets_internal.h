@@ -93,8 +93,9 @@ int32_t offsets_current_epoch(const struct image_topic *t, int32_t partition);
 void offsets_mark_late_commit(struct groups *g, const struct offset_commit_key *key,
                               const struct committed_offset *old,
                               struct offset_commit_value *value);
-/* Returns true if the offset is unchecked (offsets_rewind.h). Both arguments may be NULL. */
-bool offsets_is_unchecked(const struct image_topic *t, const struct committed_offset *o);
+/* Returns true if the offset is unchecked (offsets_rewind.h). `t` and `o` may be NULL. */
+bool offsets_is_unchecked(const struct groups *g, const struct image_topic *t,
+                          const struct committed_offset *o);
 
 /* All topics in order of name, all partitions in order of number; in `a`. NULL: exhausted, or there are none. */
 const struct offsets_topic **offsets_topics_sorted(struct arena *a, const struct group *group);

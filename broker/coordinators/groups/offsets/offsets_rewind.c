@@ -10,8 +10,10 @@
 #include "base/log.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/image/cluster_links.h"
 #include "broker/image/leaders.h"
 #include "protocol/election_type.h"
+#include "protocol/first_offsets.h"
 
 /* Returns the term of the partition's last forced recovery, or 0. `t` may be NULL. */
 static int32_t forced_term_of(const struct image_topic *t, int32_t partition)
@@ -31,10 +33,32 @@ int32_t offsets_current_epoch(const struct image_topic *t, int32_t partition)
     return term == 0 ? 0 : MAX(term, leader_of(t, partition).epoch);
 }
 
-bool offsets_is_unchecked(const struct image_topic *t, const struct committed_offset *o)
+static enum offset_check check_of(const struct groups *g, const struct image_topic *t,
+                                  const struct committed_offset *o)
 {
-    return t != NULL && o != NULL && offsets_mark(o).epoch < forced_term_of(t, o->partition) &&
-           !offsets_of_other_topic(o, t->id);
+    if (t == NULL || o == NULL || offsets_of_other_topic(o, t->id)) {
+        return OFFSET_CHECK_NONE;
+    }
+    if (o->is_copied && o->partition < t->partition_count &&
+        marks_first_offset(offsets_metadata(o))) {
+        const struct mirror_record *m = image_mirror(groups_image(g), t->id);
+
+        if (m != NULL && m->state == MIRROR_PROMOTED &&
+            bytes_equal(offsets_metadata(o), FIRST_OFFSET_UNCOMMITTED)) {
+            return OFFSET_CHECK_PROMOTED;
+        }
+        if (mirror_is_writable(m)) {
+            return OFFSET_CHECK_START;
+        }
+    }
+    return offsets_mark(o).epoch < forced_term_of(t, o->partition) ? OFFSET_CHECK_RECOVERY
+                                                                   : OFFSET_CHECK_NONE;
+}
+
+bool offsets_is_unchecked(const struct groups *g, const struct image_topic *t,
+                          const struct committed_offset *o)
+{
+    return check_of(g, t, o) != OFFSET_CHECK_NONE;
 }
 
 /* Returns an epoch between a commit with this weir_partition_epoch and the next forced recovery. */
@@ -92,8 +116,9 @@ static void list_topic(const struct groups *g, const struct group *group,
     {
         const struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
 
-        if (l->count < l->max && offsets_is_unchecked(t, o) && l->skip-- <= 0) {
+        if (l->count < l->max && offsets_is_unchecked(g, t, o) && l->skip-- <= 0) {
             l->out[l->count++] = (struct unchecked_offset){
+                .check = check_of(g, t, o),
                 .group = arena_copy(l->arena, group->id),
                 .topic = arena_copy(l->arena, t->name),
                 .topic_id = t->id,
@@ -136,16 +161,20 @@ bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t 
     const struct committed_offset *o =
         group == NULL ? NULL : offsets_find(g, group, u->topic, u->partition);
 
-    if (!offsets_is_unchecked(t, o) || forced_term_of(t, u->partition) != u->forced_term ||
+    if (t == NULL || o == NULL || check_of(g, t, o) != u->check ||
+        forced_term_of(t, u->partition) != u->forced_term ||
         last_epoch_of(t, o->partition, offsets_mark(o).epoch) != u->last_epoch) {
         return true;
     }
     const struct offset_commit_key key = {
         .group = u->group, .topic = u->topic, .partition = u->partition};
-    const bool is_lost = o->offset > end;
+    const bool is_first = u->check != OFFSET_CHECK_RECOVERY, is_lost = !is_first && o->offset > end;
 
-    offsets_set_mark(
-        g, &key, (struct offset_mark){offsets_mark(o).epoch, u->forced_term, u->last_epoch, end});
+    if (!is_first) {
+        offsets_set_mark(
+            g, &key,
+            (struct offset_mark){offsets_mark(o).epoch, u->forced_term, u->last_epoch, end});
+    }
     if (pending_has(g, u->group, u->topic, u->partition)) {
         return false; /* a new record would discard the offset of the open transaction */
     }
@@ -155,10 +184,18 @@ bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t 
                  BYTES_ARG(u->group), BYTES_ARG(u->topic), u->partition, o->offset, end);
     }
     coordinator_begin(&g->base);
+    if (u->check == OFFSET_CHECK_PROMOTED) {
+        offsets_put_tombstone(g, group, u->topic, u->partition);
+        coordinator_end(&g->base);
+        return true;
+    }
+    /* A first offset may be above the log start, if the mirror has not followed a trim yet. */
+    const bool stays =
+        is_first ? o->offset > end && offsets_mark(o).epoch >= u->forced_term : !is_lost;
     const struct offset_commit_value value = {
-        .offset = MIN(o->offset, end),
+        .offset = stays ? o->offset : end,
         .leader_epoch = OFFSET_NO_EPOCH,
-        .metadata = is_lost || o->metadata_len == 0
+        .metadata = is_first || is_lost || o->metadata_len == 0
                         ? BYTES("")
                         : arena_copy(&g->base.scratch, offsets_metadata(o)),
         .commit_timestamp = groups_wall_ms(g),

@@ -8,13 +8,23 @@
  * until broker/coordinators/rewind_monitor.h has found where the surviving records end. The coordinator may be offline during any number
  * of recoveries. Share groups need none of this, because the partition's leader truncates their state.
  *
+ * A link's first offset (protocol/first_offsets.h) is unchecked too once its topic is writable, because retention may have passed it.
+ *
  * OWNER    The coordinator's core, outside an operation unless stated otherwise.
  */
 #pragma once
 
 #include "broker/coordinators/groups/groups.h"
 
+enum offset_check {
+    OFFSET_CHECK_NONE,
+    OFFSET_CHECK_RECOVERY, /* needs the end of its last_epoch */
+    OFFSET_CHECK_START,    /* needs the log start */
+    OFFSET_CHECK_PROMOTED, /* is deleted */
+};
+
 struct unchecked_offset {
+    enum offset_check check;
     struct bytes group, topic;
     struct uuid topic_id;
     int32_t partition;
@@ -29,6 +39,6 @@ bool offsets_need_rewind(const struct groups *g);
 /* Lists up to `max` unchecked offsets after the first `skip`, and returns their number. The names are copied into the arena. */
 int32_t offsets_list_unchecked(struct groups *g, struct arena *arena, int32_t skip,
                                struct unchecked_offset *out, int32_t max);
-/* Stores the offset as checked, and lowers it to `end`, the end of its last_epoch. Does nothing if the offset or the recovery has changed.
+/* Stores the offset as checked, or deletes it. `end` is what its check needs. Does nothing if the offset or the recovery has changed.
  * Returns false if the coordinator cannot write now. */
 bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t end);

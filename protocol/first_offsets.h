@@ -1,0 +1,19 @@
+/* protocol/first_offsets.h: the metadata of a group offset that stands for "the first record of this mirror".
+ *
+ * A link writes such offsets in advance. When the topic becomes writable, the coordinator replaces them with the log start
+ * (broker/coordinators/groups/offsets/offsets_rewind.h). The texts are stored, and must not change.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+/* The source has no commit. A promotion deletes the offset, because it is like a restart of the consumers on the source. */
+#define FIRST_OFFSET_UNCOMMITTED BYTES("weir-link:uncommitted")
+/* The source has a commit, which waits for its output. */
+#define FIRST_OFFSET_WAITING BYTES("weir-link:waiting")
+
+static inline bool marks_first_offset(struct bytes metadata)
+{
+    return bytes_equal(metadata, FIRST_OFFSET_UNCOMMITTED) ||
+           bytes_equal(metadata, FIRST_OFFSET_WAITING);
+}

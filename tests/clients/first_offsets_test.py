@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""The first offset that a link gives a group is still valid after a failover, and is gone after a promotion.
+
+    first_offsets_test.py [part of a test's name]
+"""
+import sys
+import time
+
+from ask import Client
+from cli import attempt, retry, weir
+from failover_checks_test import FAILOVER, PLAIN, ask, await_round, leave_uncommitted, link, offsets, restart, skip_nothing
+from links import catch_up, mirror, values
+from node import Tests, until
+from standby_limits_test import PROMPT, fetch_offsets, join, leave_finished_jobs
+from standby_test import PROMOTE, notes, regions
+
+
+def await_retention(node):
+    """A whole round lies between two deletions."""
+    retry(node.at, "topic", "create", "clock", "-c", "retention.ms=1")
+    for _ in range(2):
+        retry(node.at, "produce", "clock", "tick")
+        until(lambda: not values(node.at, "clock"))
+
+
+def a_failover_follows_the_log_start():
+    for options in (PLAIN, ()):
+        with regions(PROMPT) as (east, west):
+            leave_uncommitted(east)
+            link(west, east, "--skip", "settings", *options)
+            until(lambda: skip_nothing(west))
+            east.kill9()
+            weir(west.at, "topic", "alter", "orders", "-c", "retention.bytes=0")
+            until(lambda: not values(west.at, "orders"))
+            restart(west)
+            weir(west.at, *FAILOVER)
+            assert offsets(west, "modern") == {0: 1, 1: 1, 2: 0}
+            assert not any(p["metadata"] for p in fetch_offsets(west, "modern")[0]["partitions"])
+
+
+def fill(node, count):
+    for _ in range(count):
+        retry(node.at, "produce", "orders", "--compression", "none", stdin="." * 600000)
+
+
+def retention_pauses_after_a_failover():
+    for command in (FAILOVER, ("link", "delete", "dr", "--failover", "--yes")):
+        with regions(PROMPT) as (east, west):
+            retry(east.at, "topic", "create", "orders", "-c", "segment.bytes=1MiB")
+            retry(east.at, "produce", "orders", "first")
+            fill(east, 4)
+            link(west, east)
+            east.kill9()
+            weir(west.at, *command)
+            weir(west.at, "topic", "alter", "orders", "-c", "retention.bytes=1MiB", "--yes")
+            await_retention(west)
+            assert "first" in values(west.at, "orders")
+            fill(west, 3)
+            until(lambda: attempt(west.at, "consume", "orders", "-e").stdout.startswith("."))
+
+
+def a_failed_last_round_keeps_them():
+    with regions() as (east, west):
+        leave_uncommitted(east)
+        leave_finished_jobs(east, options=("-H", f"weir-expires={int(time.time() + 1800) * 1000}"))
+        link(west, east, *PLAIN)
+        until(lambda: skip_nothing(west))
+        weir(west.at, *PROMOTE, "--wait", "0")
+        until(lambda: "queue-check" in (mirror(west.at, "dr", "mail")["message"] or ""))
+        east.kill9()
+        assert ask(west)["error_code"] == "NONE"
+        assert skip_nothing(west)
+        # The request has skipped the command's check of the jobs.
+        retry(west.at, "share", "create", "mailers", "mail", "--ttl", "1s")
+        until(lambda: attempt(west.at, "consume", "dlq.mailers", "-e", "-o", "json").stdout.count("may have processed it") == 2)
+
+
+def a_promotion_deletes_them_at_level_6():
+    with regions("weir.feature.level.max=6") as (east, west):
+        leave_uncommitted(east)
+        link(west, east)
+        until(lambda: skip_nothing(west))
+        weir(west.at, *PROMOTE)
+        assert (offsets(west, "classic"), offsets(west, "modern")) == ({0: 1}, {})
+
+
+def a_stopped_group_is_named():
+    with regions() as (east, west):
+        retry(east.at, "produce", "orders", "a")
+        values(east.at, "orders", "--group", "old")
+        join(east, "orders")
+        link(west, east, *PLAIN)
+        until(lambda: offsets(west, "modern") == {0: 0})
+        with Client(east.at) as client:
+            client.call("consumer_group_heartbeat", 1, group_id="modern", member_id="m", member_epoch=-1)
+        restart(west)
+        await_round(east, west, "stopped")
+        catch_up(west.at, "dr")
+        until(lambda: "no commit of group modern" in notes(west))
+        assert "no commit of group modern" in weir(west.at, *FAILOVER, "--dry-run")[1]
+
+
+def main():
+    tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
+    for test in (a_failover_follows_the_log_start, retention_pauses_after_a_failover, a_failed_last_round_keeps_them,
+                 a_promotion_deletes_them_at_level_6, a_stopped_group_is_named):
+        if wanted in test.__name__:
+            tests.test(test)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
