@@ -34,6 +34,7 @@
 #include "broker/partition/new_producer_id.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
+#include "broker/partition/transaction_observer.h"
 #include "protocol/batch_copy_range.h"
 #include "storage/plog_producers.h"
 #include "storage/producers/forgotten.h"
@@ -219,12 +220,28 @@ static void finish_with_message(struct append *a, enum kafka_error error, const 
     append_finish(a, error);
 }
 
+/* Refuses the append and returns true if its transaction can add no more batches. */
+static bool refuse_if_final(struct append *a, const struct partition *p)
+{
+    const char *message = batch_is_transactional(&a->header)
+                              ? observers_final_refusal(p, a->header.producer_id)
+                              : NULL;
+
+    if (message != NULL) {
+        finish_with_message(a, KAFKA_POLICY_VIOLATION, message);
+    }
+    return message != NULL;
+}
+
 /* Asks the partition's observers. False: the append was refused. */
 static bool admit(struct append *a, struct partition *p)
 {
     const char *message = "";
     enum kafka_error error = p->observers == NULL ? KAFKA_NONE : observers_admit(p, &message);
 
+    if (error == KAFKA_NOT_ENOUGH_REPLICAS && refuse_if_final(a, p)) {
+        return false;
+    }
     if (error == KAFKA_NONE && a->copy.source != 0) {
         error = copy_guard_check(p, a->copy);
     }
@@ -258,6 +275,9 @@ static bool is_next_in_sequence(struct append *a, struct partition *p)
         appended(a, p);
         return false;
     case PRODUCER_OUT_OF_ORDER:
+        if (refuse_if_final(a, p)) { /* librdkafka would keep this batch until it times out */
+            return false;
+        }
         if (retry_gap_excuse(plog_producers(p->log), &a->header,
                              store_now(p->core->store).latest_ms)) {
             answer(a, KAFKA_NOT_ENOUGH_REPLICAS);

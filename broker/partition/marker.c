@@ -6,6 +6,7 @@
 
 #include "broker/partition/machine.h"
 #include "broker/partition/mirror_access.h"
+#include "broker/partition/transaction_observer.h"
 #include "storage/plog_mirror.h"
 #include "storage/plog_producers.h"
 
@@ -45,6 +46,9 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     }
     if (plog_load_producer(p->log, m->end.producer_id) != OK) {
         return KAFKA_NOT_ENOUGH_REPLICAS; /* the coordinator retries */
+    }
+    if (!m->end.commit && observers_hold_abort(p)) {
+        return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     if (producers_check_end(producers, &m->end) == PRODUCER_FENCED) {
         m->unneeded = transactions_begun_at(partition_transactions(p), m->end.producer_id) < 0;

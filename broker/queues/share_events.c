@@ -9,6 +9,7 @@
 #include "broker/image/queue_expiry.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/partition/remote_log.h"
+#include "broker/partition/transaction_observer.h"
 #include "broker/queues/limits/depth_limit.h"
 #include "broker/queues/retention_guard.h"
 #include "broker/queues/share_leader.h"
@@ -191,6 +192,11 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
     return refusal != NULL ? KAFKA_NOT_ENOUGH_REPLICAS : KAFKA_NONE;
 }
 
+static const char *final_refusal(struct partition_observer *o, int64_t first_offset)
+{
+    return depth_limit_final_refusal(leader_of_observer(o), first_offset);
+}
+
 static void start_may_move(struct partition_observer *o, bool is_after)
 {
     struct share_leader *l = leader_of_observer(o);
@@ -230,18 +236,20 @@ static int64_t retained_from(struct partition_observer *o)
     return lowest;
 }
 
-static const struct partition_hooks hooks = {.moved = moved,
-                                             .role_changed = role_changed,
-                                             .closed = closed,
-                                             .admit = admit,
-                                             .start_may_move = start_may_move,
-                                             .retained_from = retained_from,
-                                             .holds_transfer = holds_transfer};
+static const struct transaction_hooks hooks = {.final_refusal = final_refusal,
+                                               .base = {.moved = moved,
+                                                        .role_changed = role_changed,
+                                                        .closed = closed,
+                                                        .admit = admit,
+                                                        .start_may_move = start_may_move,
+                                                        .retained_from = retained_from,
+                                                        .holds_transfer = holds_transfer,
+                                                        .knows = OBSERVER_KNOWS_TRANSACTIONS}};
 
 /* Creates a share_leader for the partition. Returns NULL if out of memory. */
 static struct share_leader *attach(struct partition *p)
 {
-    struct share_leader *l = leader_of_observer(partition_observer(p, &hooks));
+    struct share_leader *l = leader_of_observer(partition_observer(p, &hooks.base));
     struct share_core *sc = share_core_get(p->core);
 
     if (l != NULL || sc == NULL ||
@@ -252,7 +260,7 @@ static struct share_leader *attach(struct partition *p)
     l->seed = env_random(p->core->env);
     l->drain_timer.fire = drain_tick;
     list_add_last(&sc->leaders, &l->link);
-    partition_observe(p, &l->observer, &hooks);
+    partition_observe(p, &l->observer, &hooks.base);
     return l;
 }
 
@@ -279,7 +287,7 @@ enum kafka_error share_leader_get(struct partition *p, struct share_leader **out
 
 struct share_leader *share_leader_of(const struct partition *p)
 {
-    return p == NULL ? NULL : leader_of_observer(partition_observer(p, &hooks));
+    return p == NULL ? NULL : leader_of_observer(partition_observer(p, &hooks.base));
 }
 
 struct share_leader *share_leader_active(const struct partition *p)

@@ -1,18 +1,23 @@
 #!/usr/bin/env python3
 """De-duplication of records in transactions: with kcat, across kill -9, and across a failover that undoes a commit."""
+import os
 import tempfile
+from pathlib import Path
 
-from ask import Client
-from cli import REFUSED, retry, weir
+from ask import Client, patiently
+from cli import REFUSED, attempt, retry, weir
 from cluster import Cluster
+from id_floods import PARTITIONS, write_transactions
 from links import SMALL, small_node, values
-from node import Tests, missing, run, until
+from node import RELEASE, Node, Tests, missing, run, until
 from standby_guards_test import CONSISTENT, hold_checkpoint
 from standby_test import follow, regions
-from transaction_client import Producer, repeat
+from transaction_client import Producer, refused, repeat, stable_end
 
 SETTING = "weir.queue.dedup.transactions"
 SHIPPED = "weir.new.queues.dedup.transactions=true"
+BLOCK_RECORDS = 4096
+SMALL_BYTES, ABORTS, ROUNDS_MAX = 48 << 20, 50, 100
 
 
 def create(node, name, *options):
@@ -79,6 +84,90 @@ def turning_the_setting_off_ends_the_wait(node):
     assert work(node, "waits", 1) == ["open"]
 
 
+def a_queue_without_a_window_does_not_wait(node):
+    weir(node.at, "share", "create", "plain", "plain", "--dlq", "none")
+    with Client(node.at) as client:
+        send(Producer(client, "plain", 600000), "plain", b"open", b"1")
+    assert work(node, "plain", 1) == ["open"]
+    weir(node.at, "topic", "trim", "plain", "--to", "end", "--yes")
+
+
+def a_transaction_that_can_never_fit_fails_at_once(node):
+    create(node, "short", "-c", "weir.queue.depth.max=5")
+    weir(node.at, "produce", "short", "first")
+    with Client(node.at) as client:
+        large, other = (Producer(client, name, 600000) for name in ("large", "other"))
+        for job_id in b"1", b"2", b"3", b"4":
+            send(large, "short", b"aborted", job_id)
+        assert refused(large.write, "short", 0, b"waits for a worker") == "NOT_ENOUGH_REPLICAS"
+        assert work(node, "short", 1) == ["first"]
+        send(large, "short", b"aborted", b"5")
+        repeat(other.add, "short", 0)
+        assert refused(other.write, "short", 0, b"waits for the abort") == "NOT_ENOUGH_REPLICAS"
+        assert refused(large.write, "short", 0, b"never fits") == "POLICY_VIOLATION"
+        large.sequence["short", 0] += 1
+        assert refused(large.write, "short", 0, b"already in flight") == "POLICY_VIOLATION"
+        repeat(large.end, False)
+    retry(node.at, "produce", "short", "retry", "--id", "1")
+    assert work(node, "short", 1) == ["retry"]
+
+
+def a_commit_that_the_disk_loses_hides_no_retry():
+    with small_node(SHIPPED) as node:
+        create(node, "jobs")
+        weir(node.at, "produce", "jobs", "-H", "weir-id=0", stdin="first\n" * (BLOCK_RECORDS - 1))
+        with Client(node.at) as client:
+            shop = Producer(client, "shop", 600000)
+            send(shop, "jobs", b"undone", b"1")
+            repeat(shop.end, True)
+        folder = until(lambda: list(Path(node.data).rglob("*.lanes")), "a block of the index")[0].parent
+        node.stop()
+        segment = max(folder.glob("*.log"))
+        os.truncate(segment, segment.read_bytes().rindex(BLOCK_RECORDS.to_bytes(8, "big")))
+        (folder / "checkpoint").unlink()
+        obstacle = folder / "moved"  # the index cannot load while this link is a loop
+        obstacle.symlink_to(obstacle)
+        node.start()
+        until(lambda: "step=load" in node.log_of_this_start(), "a failed load")
+        abort = "txn", "abort", "--producer", str(shop.id), "--yes"
+        attempt(node.at, *abort, "--timeout", "2000")
+        node.kill9()
+        obstacle.unlink()
+        node.start()
+        with Client(node.at) as client:
+            until(lambda: attempt(node.at, *abort) and stable_end(client, "jobs", 0) > BLOCK_RECORDS, "the abort")
+        retry(node.at, "produce", "jobs", "retry", "--id", "1")
+        expect(node, "jobs", "first", "retry")
+
+
+def an_unreadable_list_of_aborts_stops_the_index_and_trims():
+    with Node(f"weir.memory.limit.bytes={SMALL_BYTES}", "weir.cores=1", program=RELEASE) as node, Client(node.at) as client:
+        weir(node.at, "topic", "create", "jobs", "-c", "message.timestamp.type=LogAppendTime")
+        weir(node.at, "produce", "jobs", "trimmed", "-H", "weir-id=0")
+        shop = Producer(client, "shop")
+        client.create("wide", PARTITIONS)
+        patiently(client.end_of, "wide", PARTITIONS - 1)
+        for _ in range(ROUNDS_MAX):  # when memory is short, the log with the most aborts moves them to a file first
+            for _ in range(2 * ABORTS):
+                send(shop, "jobs", b"aborted", b"1")
+                repeat(shop.end, False)
+            write_transactions(client, ABORTS)
+            if files := list(Path(node.data).rglob("jobs/*/*.producers")):
+                break
+        for file in files:
+            file.rename(file.with_suffix(".away"))
+        weir(node.at, "topic", "alter", "jobs", "-c", "weir.queue=true", "-c", "weir.queue.dedup.ms=1h", "-c", f"{SETTING}=true")
+        until(lambda: "step=transactions" in node.log_of_this_start(), "a failed lookup")
+        assert refused(client.trim, "jobs", 0, 1) == "KAFKA_STORAGE_ERROR"
+        for file in files:
+            file.with_suffix(".away").rename(file)
+        until(lambda: refused(client.trim, "jobs", 0, 1) == "NONE", "the trim")
+        retry(node.at, "share", "create", "jobs", "jobs", "--dlq", "none")
+        for job_id in "01":
+            retry(node.at, "produce", "jobs", f"retry-{job_id}", "--id", job_id)
+        expect(node, "jobs", "retry-1")
+
+
 def a_commit_that_a_failover_undoes_hides_no_retry():
     with (small_node() as east, Cluster().set(*SMALL, "default.replication.factor=3") as west, Client(east.at) as client,
           tempfile.TemporaryDirectory() as folder):
@@ -123,6 +212,10 @@ with small_node(SHIPPED) as broker:
         tests.test(only_queues_with_the_setting_skip_repeats, broker)
     tests.test(the_first_committed_record_wins, broker)
     tests.test(turning_the_setting_off_ends_the_wait, broker)
+    tests.test(a_queue_without_a_window_does_not_wait, broker)
+    tests.test(a_transaction_that_can_never_fit_fails_at_once, broker)
+tests.test(a_commit_that_the_disk_loses_hides_no_retry)
+tests.test(an_unreadable_list_of_aborts_stops_the_index_and_trims)
 tests.test(a_commit_that_a_failover_undoes_hides_no_retry)
 tests.test(a_reversed_mirror_delivers_without_new_records)
 tests.test(the_setting_needs_feature_level_8)

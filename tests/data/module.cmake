@@ -11,7 +11,7 @@ set(data_tested core/fetch_memory core/memory_held core/memory_reserve core/requ
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce
     coordinators/transactions/marker_sender
     security/access security/acl_index security/authorizer security/forwarding_groups sqs/sqs_sender
-    partition/partition_observer partition/tail_watch partition/traffic core/metrics)
+    partition/partition_observer partition/transaction_observer partition/tail_watch partition/traffic core/metrics)
 list(TRANSFORM data_tested PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM data_tested APPEND .c)
 file(GLOB data_folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/storage/producers/*.c)

@@ -13,8 +13,10 @@ from typing import NamedTuple
 
 TESTS = Path(__file__).resolve().parents[1]
 # For each scenario that draws its parts: their table, and seeds that draw all of its rows. Draws depend only on the seed and the name.
-DRAWING = {"everything_at_once": ("sim/everything/parts.c", (3, 5, 8, 9, 10, 12, 13, 24, 29, 32, 83)),
+DRAWING = {"everything_at_once": ("sim/everything/parts.c", (3, 5, 8, 9, 10, 12, 13, 24, 29, 32, 81, 83)),
            "operator_loses": ("sim/operator/procedures.c", (1, 3, 5, 9, 10, 11, 19, 26, 31, 34, 100))}
+# Options inside a part that those seeds must draw too.
+RARE_OPTIONS = {"everything_at_once": ["transaction_ids_used"]}
 
 
 class Run(NamedTuple):
@@ -66,7 +68,8 @@ def draw_all(build, runs, rows):
 
 def parts(build):
     for scenario, (table, seeds) in DRAWING.items():
-        yield from draw_all(build, [Run("weir_sim", scenario, seed) for seed in seeds], optional_rows((TESTS / table).read_text()))
+        rows = optional_rows((TESTS / table).read_text()) + RARE_OPTIONS.get(scenario, [])
+        yield from draw_all(build, [Run("weir_sim", scenario, seed) for seed in seeds], rows)
     table = (TESTS / "sim/everything/parts.c").read_text()
     features = optional_rows(table[table.index("/* Features */"):table.index("/* Faults */")])
     options = "--with", ",".join(features), "--without", "level_0,level_1,level_4,clock_jumps"

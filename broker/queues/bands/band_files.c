@@ -212,6 +212,7 @@ static enum err load_file(struct env *env, const char *dir, int64_t name, struct
     if (e == ERR_CORRUPT || e == ERR_IO) {
         *damaged = true;
         e = env_truncate(env, file, place.position);
+        e = e == OK && files->rules.window_ms > 0 ? env_sync(env, file) : e;
     }
     (void)env_close(env, file);
     return e == OK && place.position == 0 ? remove_file(env, dir, name) : e;
@@ -259,5 +260,7 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
         e = damaged ? remove_file(env, dir, file) : load_file(env, dir, file, files, &damaged);
     }
     buf_deinit(&names);
+    /* After a power failure, removed blocks could seem to fit the log again. */
+    e = e == OK && damaged && files->rules.window_ms > 0 ? env_sync_dir(env, dir) : e;
     return e == OK ? load_ids(env, dir, files) : e;
 }

@@ -11,17 +11,18 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/restore_pauses.h"
+#include "broker/partition/transaction_observer.h"
 #include "broker/partition/trim.h"
 #include "broker/queues/bands/band_store.h"
 #include "storage/store.h"
 
 enum { READ_BYTES = 256 << 10, RETRY_US = 200 * US_PER_MS, WARN_US = 60 * US_PER_S };
 
-static const struct partition_hooks hooks;
+static const struct transaction_hooks hooks;
 
 static struct band_index *index_of(const struct partition *p)
 {
-    struct partition_observer *o = partition_observer(p, &hooks);
+    struct partition_observer *o = partition_observer(p, &hooks.base);
 
     return o == NULL ? NULL : CONTAINER_OF(o, struct band_index, observer);
 }
@@ -244,6 +245,7 @@ static void read_start(struct band_index *x, int64_t end)
     } else {
         band_outcomes_drop(&x->outcomes);
     }
+    x->outcomes.has_failed = e == ERR_AGAIN ? x->outcomes.has_failed : e == ERR_IO;
     if (e == OK) {
         x->read = (struct plog_read){.log = x->partition->log,
                                      .offset = x->table.end,
@@ -256,7 +258,7 @@ static void read_start(struct band_index *x, int64_t end)
     } else if (e != ERR_AGAIN) {
         band_outcomes_drop(&x->outcomes);
         band_index_fail(x, "transactions", e);
-        x->scan_err = e;
+        x->scan_err = ERR_AGAIN; /* the records are readable, so they are kept for their ids */
         x->is_stuck = x->needs_wake = true;
     }
 }
@@ -362,7 +364,7 @@ static void serve_deletions(struct band_index *x)
     if (deletable_end(&x->observer, x->wanted_end) == x->wanted_end) {
         x->wanted_end = 0;
         trims_advance(x->partition, OK);
-    } else if (cannot_write(x)) {
+    } else if (cannot_write(x) || (x->outcomes.has_failed && x->table.end < x->wanted_end)) {
         x->wanted_end = 0;
         trims_refuse(x->partition, KAFKA_STORAGE_ERROR);
     }
@@ -578,15 +580,26 @@ static bool holds_removal(struct partition_observer *o, int32_t successor)
     return band_copy_awaits_successor(CONTAINER_OF(o, struct band_index, observer), successor);
 }
 
-static const struct partition_hooks hooks = {.moved = log_moved,
-                                             .admit = admit,
-                                             .deletable_end = deletable_end,
-                                             .holds_removal = holds_removal,
-                                             .closed = closed,
-                                             .prepare_truncation = prepare_truncation,
-                                             .truncated = truncated,
-                                             .retained_from = retained_from,
-                                             .knows = OBSERVER_KNOWS_DUE_TIMES};
+/* If the log has lost a commit marker, the files may have that transaction's ids. A load removes them only while it is still open. */
+static bool holds_abort(struct partition_observer *o)
+{
+    const struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
+
+    return x->generation == 0 && band_outcomes_are_needed(x->partition) &&
+           transactions_oldest(partition_transactions(x->partition)) >= 0;
+}
+
+static const struct transaction_hooks hooks = {
+    .holds_abort = holds_abort,
+    .base = {.moved = log_moved,
+             .admit = admit,
+             .deletable_end = deletable_end,
+             .holds_removal = holds_removal,
+             .closed = closed,
+             .prepare_truncation = prepare_truncation,
+             .truncated = truncated,
+             .retained_from = retained_from,
+             .knows = OBSERVER_KNOWS_DUE_TIMES | OBSERVER_KNOWS_TRANSACTIONS}};
 
 static struct band_index *index_get(struct partition *p)
 {
@@ -597,7 +610,7 @@ static struct band_index *index_get(struct partition *p)
         x->partition = p;
         x->chore.run = work;
         x->retry.fire = retry_fired;
-        partition_observe(p, &x->observer, &hooks);
+        partition_observe(p, &x->observer, &hooks.base);
         core_chore_add(p->core, &x->chore);
     }
     return x;

@@ -17,6 +17,7 @@ struct band_outcomes {
     struct aborted_lookup lookup;
     struct buf aborted; /* the result of the lookup */
     bool has_lookup;
+    bool has_failed; /* the last finished lookup could not read a file */
 };
 
 static inline bool band_outcomes_are_needed(const struct partition *p)

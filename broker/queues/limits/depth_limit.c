@@ -7,6 +7,7 @@
 
 #include "broker/image/sqs_catalog.h"
 #include "broker/partition/mirror_access.h"
+#include "broker/queues/bands/band_outcomes.h"
 #include "broker/queues/limits/depth_scan.h"
 #include "broker/queues/limits/oldest_jobs.h"
 #include "broker/queues/share_schedule.h"
@@ -70,7 +71,8 @@ static int64_t with_excess(int64_t limit, int64_t excess)
     return limit <= 0 || limit > INT64_MAX / 4 ? limit : limit + MAX(limit, excess);
 }
 
-static bool refuses(struct share_partition *sp)
+/* Counts at most `records_max` records. */
+static bool refuses(struct share_partition *sp, int64_t records_max)
 {
     const struct partition *p = sp->partition;
     struct limits limits = limits_of(p);
@@ -84,7 +86,9 @@ static bool refuses(struct share_partition *sp)
         depth_scan_run(sp);
     }
     const struct depth_counts counts = depth_scan_counts(sp, false);
-    int64_t depth = share_partition_depth(sp) - counts.others;
+    int64_t depth = share_partition_depth(sp);
+
+    depth = MIN(depth, records_max) - counts.others;
 
     if (drops(sp)) {
         depth -= sp->state.records[SHARE_RECORD_LOCKED] + sp->state.records[SHARE_RECORD_HIDDEN];
@@ -145,8 +149,27 @@ const char *depth_limit_refusal(struct share_leader *l)
     }
     share_for_each_group(l, sp)
     {
-        if (refuses(sp)) {
+        if (refuses(sp, INT64_MAX)) {
             return explain(l, sp);
+        }
+    }
+    return NULL;
+}
+
+const char *depth_limit_final_refusal(struct share_leader *l, int64_t first_offset)
+{
+    const struct partition *p = l->partition;
+
+    if (l->phase != SHARE_LEADER_ACTIVE || !has_limit(p) || !band_outcomes_are_needed(p)) {
+        return NULL;
+    }
+    share_for_each_group(l, sp)
+    {
+        if (refuses(sp, plog_end(p->log) - first_offset)) {
+            return "The records since the start of this transaction have reached "
+                   "weir.queue.depth.max or weir.queue.depth.max.bytes, and workers cannot take "
+                   "them while it is open. Abort it, and use smaller transactions or raise the "
+                   "limit.";
         }
     }
     return NULL;

@@ -9,6 +9,8 @@
 
 /* Returns NULL if a batch may be appended. Otherwise returns the message for its producer, which is valid until the next call. */
 const char *depth_limit_refusal(struct share_leader *l);
+/* Returns a message if no room can be made until the transaction that begins at this offset has ended, and otherwise NULL. */
+const char *depth_limit_final_refusal(struct share_leader *l, int64_t first_offset);
 /* Call when records have been committed. Plans an early sweep for the groups that may have to drop jobs. */
 void depth_limit_records_added(struct share_leader *l);
 /* The first step of a sweep. Returns true if it waits for the disk. */

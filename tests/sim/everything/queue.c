@@ -4,6 +4,7 @@
  * lose nothing.
  */
 #include "schema/delete_records.h"
+#include "tests/sim/draws.h"
 #include "tests/sim/everything/acls.h"
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/queue_stage.h"
@@ -110,6 +111,9 @@ static void set_up(struct world *w, void *state)
     }
     if (!image_allows(replicas_image(w), FEATURE_LEVEL_8)) {
         q->ledger.features &= ~(uint32_t)QUEUE_TRANSACTION_IDS;
+    }
+    if ((q->ledger.features & QUEUE_TRANSACTION_IDS) != 0) {
+        draw_note(w->run, "transaction_ids_used");
     }
     queue_stage_set(q);
     script_client_free(q->owner);
