@@ -74,6 +74,8 @@ def parts(build):
     features = optional_rows(table[table.index("/* Features */"):table.index("/* Faults */")])
     options = "--with", ",".join(features), "--without", "level_0,level_1,level_4,clock_jumps"
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], features)
+    options = "--without", "all", "--with", "reassignments,promoted,many_nodes,nodes=5,kills,power_losses,splits,restarts"
+    yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], ["promoted"])
 
 
 def planted(build):
