@@ -174,6 +174,16 @@ def lost_records_leave_their_keys_unused(_, folder):
             assert (kept["Idempotency-Key"], new["Idempotency-Key"]) == ("jobs:0:0", new["Weir-Job-Id"]), how
 
 
+def the_hashed_key_tells_clusters_apart(at, _):
+    with small_node() as other, Endpoint(lambda _: 500 if len(endpoint.requests) % 2 else 200) as endpoint:
+        for cluster in at, other.at:
+            create(cluster, "twin", ["same"])
+            push(cluster, "twin", endpoint.url, "-n", "2", "--hashed-key", env={"WEIR_PUSH_SECRET": "text"})
+    assert all(h["Idempotency-Key"] == h["Webhook-Id"] == h["Weir-Job-Id"] for _, h, *_ in endpoint.requests)
+    keys = [request[1]["Idempotency-Key"] for request in endpoint.requests]
+    assert keys[0] == keys[1] != keys[2] == keys[3], keys
+
+
 def bodies_are_signed(at, folder):
     weir(at, "produce", "signed", "a", "b")
     (folder / "secret").write_text("whsec_" + base64.b64encode(b"\0binary").decode() + "\n")
@@ -244,7 +254,8 @@ tests = Tests()
 with Node() as node:
     for test in (the_status_decides, poison_and_slow_records_become_dead_letters, text_of_a_record_stays_text, bodies_are_signed,
                  concurrency_is_limited, the_queue_waits_for_an_endpoint_that_is_down, retry_after_is_obeyed, https_is_verified,
-                 mistakes_take_no_job, a_reused_offset_gets_another_key, lost_records_leave_their_keys_unused):
+                 mistakes_take_no_job, a_reused_offset_gets_another_key, lost_records_leave_their_keys_unused,
+                 the_hashed_key_tells_clusters_apart):
         if test is https_is_verified and not certificates.available():
             tests.skip("https is verified", "openssl is not installed")
             continue

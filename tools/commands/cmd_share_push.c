@@ -52,7 +52,8 @@ static enum err start(void *context, struct share_job *job)
                              .topic = p->cli->arguments[1],
                              .record = &job->record->data,
                              .delivery_count = job->record->delivery_count,
-                             .may_reuse_offset = job->record->may_reuse_offset,
+                             .may_reuse_offset = job->record->may_reuse_offset ||
+                                                 cli_has(p->cli, CLI_OPT_HASHED_KEY),
                              .is_json = cli_has(p->cli, CLI_OPT_WHOLE_RECORD),
                              .fixed = {p->fixed, p->fixed_count},
                              .secret = p->secret,
