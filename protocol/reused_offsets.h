@@ -7,6 +7,7 @@
  *   an unclean election, or a replica that is given up broker/controller/takeover.c
  *   a sole replica on a new disk                       broker/controller/registration.c
  *   a restored or forked disk, or a log's lost end     broker/partition/partition.c, broker/replica/raft_group_begin.c
+ *   a partition added after metadata was lost          broker/metadata/metadata.c, broker/partition/partition.c
  *   a reversed link, or a mirror of an older release   broker/links/mirror_core.c
  */
 #pragma once
@@ -15,6 +16,8 @@
 
 enum {
     RESTORE_EPOCH_GAP = 10000,
+    /* The first image_partition.epoch of a partition that may have existed before. Its leader epochs start above the gap. */
+    READDED_PARTITION_EPOCH = 1 << 30,
     UUID_VERSION_AT = 6,
     UUID_VERSION_MASK = 0xf0,
     UUID_VERSION_REUSED = 0x80

@@ -135,6 +135,16 @@ int64_t plog_retained_from(const struct plog *l, const struct plog_retention *r,
     return kept_from(l, r, MIN(limit, plog_written_end(l)), store_now(l->store));
 }
 
+enum err plog_roll_if_expired(struct plog *l, const struct plog_retention *r, int64_t limit)
+{
+    const int64_t end = l->end.offset;
+
+    return l->start < end && plog_retained_from(l, r, limit) == end &&
+                   plog_last_segment(l)->summary.base_offset < end
+               ? plog_roll(l)
+               : OK;
+}
+
 /* Interpolates between the index samples around `offset`. */
 static uint64_t position_of(const struct segment *g, int64_t end, int64_t offset)
 {

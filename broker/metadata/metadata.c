@@ -25,6 +25,7 @@
 #include "broker/image/features.h"
 #include "broker/image/image_records.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/image/restored_topics.h"
 #include "broker/metadata/core_choice.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/members_follow.h"
@@ -376,8 +377,17 @@ void metadata_put_config(struct metadata *m, enum image_resource_type type, stru
 void metadata_put_partitions(struct metadata *m, const struct image_topic *topic,
                              const struct image_partition *added, int32_t added_count)
 {
+    const bool may_have_existed =
+        topic->partition_count > 0 && !offset_may_be_reused(topic->id, 0) &&
+        image_allows(m->draft, FEATURE_LEVEL_8) &&
+        (may_have_lost_topics(m) ||
+         image_restored_partition(m->draft, topic->id, 0).epoch_floor > 0);
+
     for (int32_t i = 0; i < added_count; i++) {
-        metadata_write_partition(&m->writer, topic->id, topic->partition_count + i, &added[i]);
+        struct image_partition p = added[i];
+
+        p.epoch = may_have_existed ? READDED_PARTITION_EPOCH : p.epoch;
+        metadata_write_partition(&m->writer, topic->id, topic->partition_count + i, &p);
     }
 }
 

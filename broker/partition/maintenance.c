@@ -122,6 +122,16 @@ static int64_t checkpoint_age_ms(const struct partition *p)
                : MIN(MAX(p->core->wall_ms - head->requested_ms, 0), (int64_t)CHECKPOINT_HOLD_MS);
 }
 
+static struct plog_retention retention_with_holds(struct partition *p)
+{
+    struct plog_retention r = retention_of(p);
+
+    r.ms += r.ms < 0 ? 0 : MIN(checkpoint_age_ms(p), INT64_MAX - r.ms);
+    r.held_from = observers_retained_from(p);
+    r.holds = r.held_from != INT64_MAX;
+    return r;
+}
+
 /* A restarted leader learns what is committed only when a majority has its log, which a full follower prevents. So it relies on what
  * that follower knows. The new start may be inside a segment here, and still free whole ones there. */
 static enum err retain_for_follower(struct partition *p, const struct plog_retention *r,
@@ -142,12 +152,8 @@ static enum err retain_for_follower(struct partition *p, const struct plog_reten
 /* `follower_committed` is the high watermark of a full follower that asks for retention, or 0. */
 static void delete_old(struct partition *p, int64_t follower_committed)
 {
-    struct plog_retention r = retention_of(p);
+    struct plog_retention r = retention_with_holds(p);
     bool is_tiered = p->settings.remote.enabled;
-
-    r.ms += r.ms < 0 ? 0 : MIN(checkpoint_age_ms(p), INT64_MAX - r.ms);
-    r.held_from = observers_retained_from(p);
-    r.holds = r.held_from != INT64_MAX;
     int64_t limit = is_tiered ? retain_tiered(p, &r) : INT64_MAX, before = plog_start(p->log);
 
     limit = MIN(limit, partition_high_watermark(p));
@@ -190,6 +196,17 @@ void maintenance_retain(struct partition *p)
     if (has_retention(p)) {
         delete_old(p, 0);
     }
+}
+
+int64_t maintenance_expired_end(struct partition *p)
+{
+    struct plog_retention r = retention_with_holds(p);
+
+    r.bytes = -1;
+    const int64_t end = plog_retained_from(p->log, &r, partition_high_watermark(p));
+
+    return has_retention(p) && end > plog_start(p->log) ? observers_deletable_end(p, end)
+                                                        : plog_start(p->log);
 }
 
 void maintenance_take_full_disk(struct core *on, const struct peer_message *m)

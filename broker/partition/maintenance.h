@@ -18,6 +18,8 @@ void maintenance_image_changed(struct core *c, const struct image *old);
 void maintenance_make_room(struct core *c);
 /* Applies retention to one partition now. Not from inside an observer's hook. */
 void maintenance_retain(struct partition *p);
+/* Returns the log start that retention.ms allows now, without deleting anything. Not for tiered topics. */
+int64_t maintenance_expired_end(struct partition *p);
 struct peer_message;
 /* Handler of PEER_DISK_FULL. Applies retention to a partition whose full follower waits for that. */
 void maintenance_take_full_disk(struct core *on, const struct peer_message *m);

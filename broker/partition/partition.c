@@ -89,10 +89,20 @@ struct plog_settings partition_log_settings(const struct topic_settings *s)
                                   .delete_delay_ms = s->delete_delay_ms};
 }
 
+static int32_t epoch_floor_of(const struct core *c, const struct image_topic *topic,
+                              int32_t partition)
+{
+    const int32_t restored = image_restored_partition(c->image, topic->id, partition).epoch_floor;
+
+    return restored == 0 && topic->partitions[partition].epoch >= READDED_PARTITION_EPOCH
+               ? RESTORE_EPOCH_GAP
+               : restored;
+}
+
 /* It rises with every end of this node that may have cost records, and with a forced recovery. */
 static int32_t epoch_of(const struct core *c, const struct image_topic *topic, int32_t partition)
 {
-    int32_t floor = image_restored_partition(c->image, topic->id, partition).epoch_floor;
+    int32_t floor = epoch_floor_of(c, topic, partition);
 
     return topic->partitions[partition].leader_epoch +
            topic->partitions[partition].takeover.forced_term + c->node->unclean_ends +
@@ -205,19 +215,18 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
 
     const struct machine_kind *kind = partition_machine_kind(c->node, p->topic);
     uint64_t members[RAFT_MEMBER_MAX];
-    struct replica_config config = {
-        .key = p->key,
-        .topic = p->topic,
-        .settings = partition_log_settings(&p->settings),
-        .role = kind == NULL ? PLOG_RECORDS : kind->role,
-        .epoch = epoch_of(c, topic, partition),
-        .epoch_floor = image_restored_partition(c->image, topic->id, partition).epoch_floor,
-        .is_new = is_new,
-        .moved = partition_log_moved,
-        .role_changed = partition_role_changed,
-        .throttle = throttle,
-        .truncation_hooks = &partition_truncation_hooks,
-        .context = p};
+    struct replica_config config = {.key = p->key,
+                                    .topic = p->topic,
+                                    .settings = partition_log_settings(&p->settings),
+                                    .role = kind == NULL ? PLOG_RECORDS : kind->role,
+                                    .epoch = epoch_of(c, topic, partition),
+                                    .epoch_floor = epoch_floor_of(c, topic, partition),
+                                    .is_new = is_new,
+                                    .moved = partition_log_moved,
+                                    .role_changed = partition_role_changed,
+                                    .throttle = throttle,
+                                    .truncation_hooks = &partition_truncation_hooks,
+                                    .context = p};
 
     name_replicas(c, &topic->partitions[partition], &config, members);
     enum err e = replica_open(&p->replica, c, &config);

@@ -20,6 +20,7 @@ struct retention_guard {
     bool has_groups, is_loaded;
     struct replica_confirmation confirmation;
     bool is_confirming, is_confirmed;
+    bool is_catching_up; /* needs no confirmation: a deposed leader cannot store the start */
     bool defers; /* the next deletable_end() gets the result of a confirmed retention check */
     int64_t expired_end; /* when the map was opened or the confirmation began */
 };
@@ -28,6 +29,20 @@ static bool needs_guard(const struct partition *p)
 {
     return (p->settings.cleanup & CLEANUP_DELETE) != 0 && p->settings.retention_ms >= 0 &&
            internal_topic_named(p->topic) == NULL;
+}
+
+static struct plog_retention time_limit_of(const struct partition *p)
+{
+    return (struct plog_retention){.ms = p->settings.retention_ms,
+                                   .bytes = -1,
+                                   .from_record = p->settings.retention_from_record};
+}
+
+static bool stores_expiry(const struct partition *p)
+{
+    return needs_guard(p) && !p->deleted && !p->core->stopping && p->replica.role.serving &&
+           replica_is_replicated(&p->replica) && !p->settings.remote.enabled &&
+           p->core->feature_level >= FEATURE_LEVEL_8;
 }
 
 static enum err entry_found(void *guard, struct bytes group, uint64_t key, struct bytes value)
@@ -118,12 +133,10 @@ static int64_t retained_from(struct partition_observer *o)
 {
     struct retention_guard *guard = CONTAINER_OF(o, struct retention_guard, observer);
     struct partition *p = guard->partition;
-    const struct plog_retention by_time = {.ms = p->settings.retention_ms,
-                                           .bytes = -1,
-                                           .from_record = p->settings.retention_from_record};
+    const struct plog_retention by_time = time_limit_of(p);
     const bool serves = p->replica.role.serving, is_replicated = replica_is_replicated(&p->replica);
 
-    if (!needs_guard(p) || (p->settings.queue.enabled && !serves)) {
+    if (!needs_guard(p) || guard->is_catching_up || (p->settings.queue.enabled && !serves)) {
         return INT64_MAX;
     }
     if (p->settings.remote.enabled) { /* a tiered replica deletes only what the store has */
@@ -161,7 +174,7 @@ static int64_t deletable_end(struct partition_observer *o, int64_t wanted)
     return MIN(wanted, plog_start(p->log));
 }
 
-static void role_changed(struct partition_observer *o)
+static void cancel_requests(struct partition_observer *o)
 {
     struct retention_guard *guard = CONTAINER_OF(o, struct retention_guard, observer);
 
@@ -170,9 +183,21 @@ static void role_changed(struct partition_observer *o)
     guard->is_confirming = false;
 }
 
+/* The last leader may have deleted all records. New ones must not hide that from retention_guard_catch_up(). */
+static void role_changed(struct partition_observer *o)
+{
+    struct partition *p = CONTAINER_OF(o, struct retention_guard, observer)->partition;
+    const struct plog_retention by_time = time_limit_of(p);
+
+    cancel_requests(o);
+    if (stores_expiry(p)) {
+        (void)plog_roll_if_expired(p->log, &by_time, partition_high_watermark(p));
+    }
+}
+
 static void closed(struct partition_observer *o)
 {
-    role_changed(o);
+    cancel_requests(o);
     mem_free(CONTAINER_OF(o, struct retention_guard, observer));
 }
 
@@ -197,6 +222,37 @@ void retention_guard_attach(struct partition *p)
     if (guard != NULL) {
         guard->partition = p;
         partition_observe(p, &guard->observer, &hooks);
+    }
+}
+
+static void pause_until_saved(struct share_leader *l)
+{
+    share_for_each_group(l, sp)
+    {
+        if (sp->bands != NULL) {
+            sp->start_generation = sp->state.generation;
+            sp->state.wants_save = true;
+            share_leader_save_soon(l, sp);
+        }
+    }
+}
+
+void retention_guard_catch_up(struct partition *p)
+{
+    struct partition_observer *o = partition_observer(p, &hooks);
+    struct share_leader *l = share_leader_active(p);
+
+    if (o != NULL && l != NULL && stores_expiry(p)) {
+        struct retention_guard *guard = CONTAINER_OF(o, struct retention_guard, observer);
+
+        guard->is_catching_up = true;
+        const int64_t start = maintenance_expired_end(p);
+
+        guard->is_catching_up = false;
+        if (start > plog_start(p->log)) {
+            share_expiry_begin(l, start);
+            pause_until_saved(l);
+        }
     }
 }
 

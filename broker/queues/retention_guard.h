@@ -11,6 +11,9 @@
 
 /* Call when the partition is configured. Does nothing until the cluster has had a share group. */
 void retention_guard_attach(struct partition *p);
+/* Stores a log start past the expired segments that no retry holds, because another replica may have deleted them without storing
+ * that. Call before a leader's first delivery. Does nothing unless its share_leader is active. */
+void retention_guard_catch_up(struct partition *p);
 void retention_guards_image_changed(struct core *c, const struct image *old);
 /* Cancels the requests to other nodes, before the peers are freed. */
 void retention_guards_release(struct core *c);

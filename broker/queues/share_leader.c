@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
+#include "broker/queues/retention_guard.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_import.h"
 #include "broker/queues/share_removal.h"
@@ -141,6 +142,9 @@ struct share_partition *share_leader_create(struct share_leader *l, struct bytes
 
     if (sp == NULL) {
         return NULL;
+    }
+    if (l->groups.len == 0) {
+        retention_guard_catch_up(l->partition);
     }
     if (old != NULL) {
         group_remove(l, old);
@@ -584,7 +588,13 @@ static void loaded(void *context, int64_t valid_end)
     if (valid_end != INT64_MAX || !replica_is_replicated(&l->partition->replica)) {
         share_expiry_forget(l);
     }
+    struct partition *p = l->partition;
+    const bool has_groups = l->groups.len > 0;
+
     share_expiry_apply(l);
+    if (has_groups) {
+        retention_guard_catch_up(p);
+    }
 }
 
 static void lost(void *context)

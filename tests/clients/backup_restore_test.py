@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`weir backup restore` with real processes, and the examples of docs/backup.md."""
+import base64
 import contextlib
 import json
 import os
@@ -109,6 +110,10 @@ def everything_comes_back_on_three_nodes_without_a_write_to_the_store():
             assert rows(new.at, *RESTORE, "--all")[0]["result"] == "unchanged" and not sqs.receive(url)
             assert "empty cluster" in weir(new.at, *RESTORE, "--all", "--at", "-1ms", expect=REFUSED)[1]
             assert {request.method for request in s3.requests} == {"GET"}
+            retry(new.at, "topic", "create", "later")
+            for topic in "orders", "later":  # UUID version 8 gives their jobs the hashed push key
+                [described] = json.loads(retry(new.at, "topic", "describe", topic, "-o", "json"))
+                assert base64.urlsafe_b64decode(described["id"] + "==")[6] >> 4 == 8, topic
 
 
 def a_copy_from_the_past_is_no_more_readable_than_its_original():

@@ -6,6 +6,7 @@ import http.server
 import json
 import pathlib
 import shutil
+import signal
 import ssl
 import subprocess
 import tempfile
@@ -14,9 +15,14 @@ import time
 import urllib.parse
 
 import certificates
-from cli import NOT_FOUND, USAGE, Running, command, rows, weir
+from ask import Client, accept
+from cli import NOT_FOUND, USAGE, Running, command, retry, rows, weir
+from cluster import Cluster
 from links import catch_up, small_node
-from node import WAIT_S, WEIR, Node, Tests, free_port, until
+from node import WAIT_S, WEIR, Node, Tests, free_port, run, until
+from replicas import create_assigned
+
+FEW_PARTITIONS = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1}
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -174,6 +180,77 @@ def lost_records_leave_their_keys_unused(_, folder):
             assert (kept["Idempotency-Key"], new["Idempotency-Key"]) == ("jobs:0:0", new["Weir-Job-Id"]), how
 
 
+def next_key(at, endpoint, topic, partition):
+    """Produces a job, and returns its key in a new group."""
+    job = f"job-{len(endpoint.requests)}"
+    retry(at, "produce", topic, "-p", str(partition), job)
+    with Running(command(at, "share", "push", job, topic, endpoint.url)):
+        return until(lambda: [h["Idempotency-Key"] for _, h, body, _ in endpoint.requests if body == job.encode()], job)[0]
+
+
+def a_restore_from_tiered_storage_leaves_lost_keys_unused(_, folder):
+    settings = (f"weir.remote.url=file://{folder}", "weir.remote.snapshot.interval.ms=100", "weir.remote.heartbeat.interval.ms=200",
+                "weir.remote.state.topic.num.partitions=1", "log.retention.check.interval.ms=100")
+    with Node(*settings) as old:
+        weir(old.at, "topic", "create", "jobs", "-p", "1", "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0")
+        weir(old.at, "produce", "jobs", "kept")
+        until(lambda: rows(old.at, "topic", "describe", "jobs")[0]["partitions"][0]["remote"]["remote_end"] == 1, "the upload")
+        for files in "clusters/*/metadata-*", "clusters/*/offsets-*", "topics/*/0/manifest-*":
+            until(lambda files=files: [path for path in folder.glob(files) if path.suffix != ".partial"], files)
+    with Node(*settings) as new, Endpoint() as endpoint:
+        retry(new.at, "remote", "restore", "--all")
+        add_partition(new.at, "jobs")
+        keys = [next_key(new.at, endpoint, *place) for place in (("jobs", 0), ("jobs", 1), ("other", 0))]
+        assert all(key.count(":") == 3 for key in keys), keys
+
+
+def add_partition(at, topic):
+    with Client(at) as client:
+        accept(client.call("create_partitions", 3, topics=[{"name": topic, "count": 2, "assignments": None}],
+                           timeout_ms=30000)["results"][0], "add a partition")
+
+
+def a_partition_that_a_rebuilt_quorum_lost_gets_new_keys(*_):
+    with Cluster().set(FEW_PARTITIONS) as cluster, Endpoint() as endpoint:
+        first, second, stale = cluster.members
+        retry(cluster.at, "topic", "create", "jobs", "-p", "1", "-r", "2")
+        assert next_key(cluster.at, endpoint, "jobs", 0) == "jobs:0:0"
+        retry(stale.at, "cluster", "health")
+        stale.stop()
+        add_partition(first.at, "jobs")
+        assert next_key(first.at, endpoint, "jobs", 1) == "jobs:1:0"
+        for member in first, second:
+            member.stop(signal.SIGKILL)
+        run(WEIR, "raft", "recover", "-d", stale.data, "--yes")
+        for member in stale, first, second:
+            member.start()
+        for member in stale, first, second:
+            retry(member.at, "cluster", "health")
+        add_partition(stale.at, "jobs")
+        assert next_key(cluster.at, endpoint, "jobs", 1).startswith("jobs:1:0:")
+
+
+def a_sole_voter_that_loses_its_end_gets_new_keys(*_):
+    with Cluster().set(FEW_PARTITIONS) as cluster, Endpoint() as endpoint:
+        voter = cluster.members[0]
+        retry(cluster.at, "cluster", "health")
+        create_assigned(cluster, "jobs", [[1, 2]])
+        retry(cluster.at, "produce", "jobs", "kept")
+        with Client(voter.at) as client:
+            client.call("alter_partition_reassignments", 0, timeout_ms=30000,
+                        topics=[{"name": "jobs", "partitions": [{"partition_index": 0, "replicas": [1]}]}])
+        until(lambda: rows(voter.at, "topic", "describe", "jobs")[0]["partitions"][0]["replicas"] == [1], "one replica")
+        voter.stop()
+        segment, = pathlib.Path(voter.data).glob("**/jobs*/**/*.log")
+        shorter = segment.read_bytes()
+        voter.start()
+        assert next_key(cluster.at, endpoint, "jobs", 0) == "jobs:0:1"
+        voter.stop()
+        segment.write_bytes(shorter)
+        voter.start()
+        assert next_key(cluster.at, endpoint, "jobs", 0).startswith("jobs:0:1:")
+
+
 def the_hashed_key_tells_clusters_apart(at, _):
     with small_node() as other, Endpoint(lambda _: 500 if len(endpoint.requests) % 2 else 200) as endpoint:
         for cluster in at, other.at:
@@ -255,7 +332,8 @@ with Node() as node:
     for test in (the_status_decides, poison_and_slow_records_become_dead_letters, text_of_a_record_stays_text, bodies_are_signed,
                  concurrency_is_limited, the_queue_waits_for_an_endpoint_that_is_down, retry_after_is_obeyed, https_is_verified,
                  mistakes_take_no_job, a_reused_offset_gets_another_key, lost_records_leave_their_keys_unused,
-                 the_hashed_key_tells_clusters_apart):
+                 the_hashed_key_tells_clusters_apart, a_restore_from_tiered_storage_leaves_lost_keys_unused,
+                 a_partition_that_a_rebuilt_quorum_lost_gets_new_keys, a_sole_voter_that_loses_its_end_gets_new_keys):
         if test is https_is_verified and not certificates.available():
             tests.skip("https is verified", "openssl is not installed")
             continue

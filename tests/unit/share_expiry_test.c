@@ -66,6 +66,77 @@ TEST(share_expired_records_stay_deleted_after_a_failover)
     }
 }
 
+enum unstored { NO_GROUP, FULL_DISK };
+
+/* Like lose_a_deletion(), but the leader deletes without storing the start. */
+static int lose_an_unstored_deletion(struct trio *t, enum unstored why)
+{
+    stage_start(t, PAIRS("retention.ms", "20000"), PAIRS("weir.share.backoff.ms", "600000"));
+    if (stage_leader(t) == 0) {
+        trio_stop(t, 0);
+        trio_up(t, 0);
+        stage_run_ms(t, 3000);
+    }
+    stage_run_ms(t, 35000); /* past the first retention check */
+    if (why == NO_GROUP) {  /* only creates the state topic */
+        struct partition *p = stage_enter_partition(t, 0);
+
+        CHECK_EQ(share_leader_get(p, &(struct share_leader *){NULL}), KAFKA_NONE);
+        trio_leave(p->core);
+        stage_produce(t, (struct stage_batch){0});
+    } else {
+        CHECK_EQ(stage_fetch(t, "a", 1, 5000)->count, 0);
+        stage_produce(t, (struct stage_batch){0});
+        stage_run_ms(t, 21000);
+        struct partition *p = stage_enter_partition(t, 0);
+
+        /* What retention does when it gives up waiting for the write. */
+        CHECK_OK(plog_retain(p->log, &(struct plog_retention){.ms = 20000, .bytes = -1}, 1));
+        trio_leave(p->core);
+    }
+    const int old = stage_leader(t);
+
+    CHECK(sim_run_until(t->sim, has_deleted, replica_on(t, old)->log, (uint64_t)400 * US_PER_S));
+    sim_net_cut_both(t->at[old].machine, t->at[(old + 1) % 3].machine);
+    sim_net_cut_both(t->at[old].machine, t->at[(old + 2) % 3].machine);
+    stage_run_ms(t, 8000);
+    sim_net_heal_all(t->sim);
+    stage_run_ms(t, 5000);
+    return old;
+}
+
+/* If a replica lacks a record that waits for a retry, the record is lost when that replica leads. */
+static void check_retry_is_on_all_replicas(struct arena *arena, enum unstored why)
+{
+    for (uint64_t seed = 0; seed < 3; seed++) {
+        struct trio t = {.count = 3,
+                         .arena = arena,
+                         .seed = seed,
+                         .settings = PAIRS("log.retention.check.interval.ms", "60000",
+                                           "auto.leader.rebalance.enable", "false")};
+        const int old = lose_an_unstored_deletion(&t, why);
+
+        stage_produce(&t, (struct stage_batch){0});
+        const struct stage_call *c = stage_fetch(&t, "a", 1, 5000);
+
+        CHECK_EQ(c->count, 1);
+        stage_settle(&t, c, SHARE_ACK_RELEASE);
+        CHECK(plog_start(replica_on(&t, old)->log) <= c->offsets[0]);
+        trio_free(&t);
+        arena_reset(arena);
+    }
+}
+
+TEST(share_expired_records_are_not_retried_by_a_first_group)
+{
+    check_retry_is_on_all_replicas(arena, NO_GROUP);
+}
+
+TEST(share_expired_records_are_not_retried_after_a_full_disk)
+{
+    check_retry_is_on_all_replicas(arena, FULL_DISK);
+}
+
 TEST(share_expired_offsets_beyond_the_log_delete_no_new_record)
 {
     struct trio t = {.count = 3, .arena = arena};
