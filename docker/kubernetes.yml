@@ -145,6 +145,9 @@ spec:
             - {name: console, containerPort: 9680}
             - {name: registry, containerPort: 8081}
             - {name: sqs, containerPort: 9324}
+          # Services still send new connections to a deleted pod for a moment. If it were gone, they would time out.
+          lifecycle:
+            preStop: {exec: {command: [/bin/sleep, "5"]}}
           # The HTTP listener opens after crash recovery, which may take up to 30 minutes here.
           startupProbe:
             httpGet: {path: /livez, port: http}

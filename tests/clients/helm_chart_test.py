@@ -55,6 +55,13 @@ def scaling_restarts_no_pod():
     assert five.keys() - three.keys() == {"Service/weir-3-external", "Service/weir-4-external"}
 
 
+def a_deleted_pod_serves_until_the_services_have_dropped_it():
+    plain = {f"{each['kind']}/weir": each for each in yaml.safe_load_all((DOCKER / "kubernetes.yml").read_text())}
+    for spec in pod(render())["spec"], pod(plain)["spec"]:
+        program, seconds = spec["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
+        assert program == "/bin/sleep" and 0 < int(seconds) < spec["terminationGracePeriodSeconds"] / 2
+
+
 def jobs_have_valid_scripts_and_get_no_client_traffic():
     objects = render()
     for job in pod(objects, "Job/weir-prepare"), pod(objects, "Job/weir-finish"):
@@ -147,7 +154,7 @@ def main():
     else:
         for test in (rendering_is_deterministic_and_has_no_secrets, a_rollback_drains_but_applies_no_old_definitions, scaling_restarts_no_pod,
                      jobs_have_valid_scripts_and_get_no_client_traffic, the_broker_accepts_the_settings, mistakes_are_refused,
-                     each_volume_is_a_log_directory,
+                     each_volume_is_a_log_directory, a_deleted_pod_serves_until_the_services_have_dropped_it,
                      a_directory_as_the_object_store_must_outlast_the_pods, openshift_chooses_the_user_and_old_kubernetes_gets_no_policy):
             tests.test(test)
     if missing("promtool"):

@@ -124,6 +124,9 @@ spec:
             {{- range $api, $port := include "weir.httpPorts" . | fromYaml }}
             - {name: {{ $api }}, containerPort: {{ $port }}}
             {{- end }}
+          # Services still send new connections to a deleted pod for a moment. If it were gone, they would time out.
+          lifecycle:
+            preStop: {exec: {command: [/bin/sleep, "5"]}}
           # The HTTP listener opens after crash recovery, which may take up to 30 minutes here.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
