@@ -105,6 +105,11 @@ class Namespace:
                            text=json.dumps(self.values))
         return str(json.loads(output.splitlines()[-1])["version"])
 
+    def uninstall(self) -> None:
+        """Waits for the pods to stop. Helm 4.2's --wait can give up long before its timeout."""
+        self.helm("uninstall", "weir", "--cascade=foreground")
+        wait_until(lambda: not self.kubectl("get", "statefulset/weir", "--ignore-not-found"), "the brokers have stopped")
+
     def rollback(self, revision: str) -> None:
         self.helm("rollback", "weir", revision, f"--timeout={WAIT_S}s")
 
