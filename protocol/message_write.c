@@ -101,6 +101,7 @@ static struct bytes fitting(struct bytes text)
 {
     size_t len = MIN(text.len, (size_t)INT16_MAX);
 
+    ASSERT(text.at != NULL || text.len == 0);
     while (len < text.len && len > 0 && (text.at[len] & 0xc0) == 0x80) {
         len--; /* the next byte is the middle of a character */
     }

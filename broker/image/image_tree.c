@@ -187,6 +187,7 @@ static bool unshare_node(struct image_tree **t)
 {
     struct image_tree *old = *t;
 
+    ASSERT(old != NULL);
     if (atomic_load(&old->references) == 1) {
         return true;
     }

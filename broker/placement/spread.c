@@ -224,6 +224,7 @@ static bool pass_along_chain(struct spread *s, int first, const uint64_t *next)
     for (int to = last; to != NO_NODE && to != first; to = before[to]) {
         struct layout_partition *p = s->layout->open->partitions;
 
+        ASSERT(before[to] >= 0);
         while (!node_in(p->holders, to) ||
                !node_in(layout_sources(s->layout, p, ROLE_LEADER), before[to])) {
             p++;

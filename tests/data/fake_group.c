@@ -224,12 +224,12 @@ bool controller_is_elsewhere(const struct core *c)
     return false;
 }
 
-void peers_call(struct core *c, struct peer_call *call, const struct peer_message *question,
+void peers_call(struct core *c, struct peer_call *call, const struct peer_message *request,
                 uint64_t timeout_us)
 {
     (void)c;
     (void)call;
-    (void)question;
+    (void)request;
     (void)timeout_us;
     UNREACHABLE();
 }

@@ -380,6 +380,7 @@ static int32_t mean_reached(const struct level *l)
 {
     int64_t sum = 0;
 
+    ASSERT(l->queue_len > 0); /* the search starts from the members that have the most */
     for (int32_t i = 0; i < l->queue_len; i++) {
         sum += l->work->count[l->queue[i]];
     }

@@ -268,6 +268,7 @@ static void add_partitions(struct txns *t, struct coordinator_call *c, txn_opera
         return;
     }
     if (a.error == KAFKA_NONE && a.bumps && !a.verify) {
+        ASSERT(one != NULL); /* add() rejects an unknown id */
         one->covered = one->covered || covered;
         c->early = one->covered && operation == txn_add_for_batch;
     }
