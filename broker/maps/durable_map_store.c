@@ -6,6 +6,7 @@
  *          then, and later writes of the old session are rejected. So READ returns committed state only.
  * RETRIES  The sequence number is stored with each write, so a delayed duplicate is not applied again, even after a failover.
  * FULL     An OPEN that cannot be written or committed still learns whether its map is empty, so that retention can free the disks.
+ *          A majority first confirms that this replica still leads, which needs no write.
  * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. This node's
  *          metadata image may lag. So a topic that is missing from the image counts as deleted only if the image is newer than the
  *          topic's creation. The search for deleted topics reads the whole table, so it runs at most once per REVIEW_US.
@@ -26,6 +27,7 @@ enum {
     SWEEP_RECORDS = 512,
     SWEEP_BYTES = 64 << 10,
     SWEEP_RETRY_US = 1000 * 1000,
+    EMPTY_REPORTS_MAX = 4096,
     REVIEW_US = 500 * 1000,
     STALL_US = 4 * 1000 * 1000, /* shorter than the timeout of a call from another node */
 };
@@ -38,11 +40,20 @@ struct waiter {
     bool opens_empty_map;
 };
 
+/* A DURABLE_MAP_SEEN_EMPTY that waits for the confirmation of leadership. */
+struct empty_report {
+    struct list_link link;
+    struct durable_map_store *store;
+    struct durable_map_reply reply;
+    struct replica_confirmation confirmation;
+};
+
 struct durable_map_store {
     struct machine *machine;
     struct core *core;
     struct durable_map_table table;
     struct list waiters; /* by end_offset */
+    struct list empty_reports;
     int64_t end_offset, committed_offset, swept_offset;
     bool topics_changed; /* a topic may have been deleted since the last sweep */
     struct timer sweep_timer, review_timer, stall_timer;
@@ -234,6 +245,39 @@ static void send_retry(struct core *on, struct durable_map_reply reply, bool ope
                                        .session = opens_empty_map ? DURABLE_MAP_SEEN_EMPTY : 0});
 }
 
+static void finish_report(struct replica_confirmation *c, bool leads)
+{
+    struct empty_report *r = CONTAINER_OF(c, struct empty_report, confirmation);
+
+    list_remove(&r->store->empty_reports, &r->link);
+    if (!r->store->core->node->closing) {
+        send_retry(r->store->core, r->reply, leads);
+    }
+    mem_free(r);
+}
+
+/* Responds to a request that cannot be stored. A replaced leader must not call a map empty: its successor may have filled it. */
+static void refuse(struct durable_map_store *s, struct durable_map_reply reply,
+                   bool opens_empty_map)
+{
+    struct replica *replica = &machine_owner(s->machine)->replica;
+
+    if (!opens_empty_map || !replica_is_replicated(replica)) {
+        send_retry(s->core, reply, opens_empty_map);
+        return;
+    }
+    struct empty_report *r =
+        s->empty_reports.len < EMPTY_REPORTS_MAX ? mem_alloc(sizeof(*r)) : NULL;
+
+    if (r == NULL) {
+        send_retry(s->core, reply, false);
+        return;
+    }
+    *r = (struct empty_report){.store = s, .reply = reply, .confirmation.done = finish_report};
+    list_add_last(&s->empty_reports, &r->link);
+    replica_confirm(replica, &r->confirmation);
+}
+
 /* This replica has room and still leads, but its followers do not write. */
 static void commits_stalled(struct timer *t)
 {
@@ -244,7 +288,7 @@ static void commits_stalled(struct timer *t)
 
         if (w->opens_empty_map) {
             list_remove(&s->waiters, link);
-            send_retry(s->core, w->reply, true);
+            refuse(s, w->reply, true);
             mem_free(w);
         }
     }
@@ -311,7 +355,7 @@ static void serve_open(struct durable_map_store *s, const struct durable_map_req
     const bool was_empty = is_empty(old);
 
     if (append(s, emit_session(s, rq, &session)) != OK) {
-        send_retry(s->core, reply, was_empty);
+        refuse(s, reply, was_empty);
         return;
     }
     struct stored_partition *p =
@@ -475,7 +519,7 @@ void durable_map_store_serve(struct core *on, struct partition *p, struct bytes 
         durable_map_table_partition(&s->table, rq.topic_id, rq.partition);
 
     if (rq.kind != DURABLE_MAP_READ && !machine_has_room(p->machine, GROWTH_MAX * request.len)) {
-        send_retry(on, reply, rq.kind == DURABLE_MAP_OPEN && is_empty(stored));
+        refuse(s, reply, rq.kind == DURABLE_MAP_OPEN && is_empty(stored));
     } else if (rq.kind == DURABLE_MAP_OPEN) {
         serve_open(s, &rq, reply);
     } else if (stored == NULL || stored->session.id != rq.session) {
@@ -638,6 +682,12 @@ static void destroy(void *state)
             send_status(s->core, w->reply, DURABLE_MAP_RETRY);
         }
         mem_free(w);
+    }
+    list_for_each (&s->empty_reports, link) {
+        struct empty_report *r = CONTAINER_OF(link, struct empty_report, link);
+
+        replica_confirm_cancel(&machine_owner(s->machine)->replica, &r->confirmation);
+        finish_report(&r->confirmation, false);
     }
     timer_wheel_cancel(&s->core->timers, &s->sweep_timer);
     timer_wheel_cancel(&s->core->timers, &s->review_timer);

@@ -5,12 +5,18 @@
 #include "broker/queues/retention_guard.h"
 
 #include "base/mem.h"
+#include "broker/calls/metadata_sync.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/partition/maintenance.h"
+#include "broker/peers/peers.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
 #include "storage/retention.h"
+#include "storage/several_disks.h"
+#include "storage/store.h"
+
+enum { SYNC_US = 3 * US_PER_S };
 
 struct retention_guard {
     struct partition_observer observer;
@@ -23,7 +29,18 @@ struct retention_guard {
     bool is_catching_up; /* needs no confirmation: a deposed leader cannot store the start */
     bool defers; /* the next deletable_end() gets the result of a confirmed retention check */
     int64_t expired_end; /* when the map was opened or the confirmation began */
+
+    /* Used while this node's metadata has no state topic. */
+    struct metadata_sync sync;
+    bool is_syncing, is_synced;
+    bool was_connected; /* when the sync began */
+    int64_t sync_end;   /* of the records that had expired then */
 };
+
+static bool has_share_state(const struct image *image)
+{
+    return image != NULL && image_topic_by_name(image, SHARE_STATE_TOPIC) != NULL;
+}
 
 static bool needs_guard(const struct partition *p)
 {
@@ -42,7 +59,7 @@ static bool stores_expiry(const struct partition *p)
 {
     return needs_guard(p) && !p->deleted && !p->core->stopping && p->replica.role.serving &&
            replica_is_replicated(&p->replica) && !p->settings.remote.enabled &&
-           p->core->feature_level >= FEATURE_LEVEL_8;
+           p->core->feature_level >= FEATURE_LEVEL_8 && has_share_state(p->core->image);
 }
 
 static enum err entry_found(void *guard, struct bytes group, uint64_t key, struct bytes value)
@@ -115,6 +132,55 @@ static int64_t limit_of_serving_leader(struct retention_guard *guard, int64_t ex
     return guard->is_confirmed ? guard->expired_end : 0;
 }
 
+static bool reaches_another_node(const struct core *c)
+{
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+    const uint32_t count = peers_known(c, nodes);
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i] != c->node->broker_id && peers_is_alive(c, nodes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A full disk may itself be why a connected node gets no metadata, so that node does not wait for it. */
+static void synced(struct metadata_sync *sync, enum err e)
+{
+    struct retention_guard *guard = CONTAINER_OF(sync, struct retention_guard, sync);
+    struct partition *p = guard->partition;
+
+    if (e == OK || (e == ERR_AGAIN && store_is_full(plog_store(p->log)) && guard->was_connected &&
+                    reaches_another_node(p->core))) {
+        guard->is_synced = true;
+        maintenance_retain(p);
+    }
+    guard->is_syncing = guard->is_synced = false;
+}
+
+/* A node that was frozen or cut off may have missed the cluster's first share group, and may lead later. */
+static int64_t limit_without_share_state(struct retention_guard *guard)
+{
+    struct partition *p = guard->partition;
+    const struct plog_retention by_time = time_limit_of(p);
+
+    if (!replica_is_replicated(&p->replica) || p->settings.remote.enabled ||
+        p->core->feature_level < FEATURE_LEVEL_1) {
+        return INT64_MAX;
+    }
+    if (!guard->is_syncing && !p->deleted && !p->core->stopping) {
+        guard->sync_end = plog_retained_from(p->log, &by_time, INT64_MAX);
+        if (guard->sync_end > plog_start(p->log)) {
+            guard->is_syncing = true;
+            guard->was_connected = reaches_another_node(p->core);
+            guard->sync.done = synced;
+            metadata_sync_start(p->core, &guard->sync, SYNC_US);
+        }
+    }
+    return guard->is_synced ? guard->sync_end : 0;
+}
+
 /* Starts to load the groups if necessary. A queue's share_leader holds retention back by itself. */
 static bool waits_for_groups(struct partition *p)
 {
@@ -138,6 +204,9 @@ static int64_t retained_from(struct partition_observer *o)
 
     if (!needs_guard(p) || guard->is_catching_up || (p->settings.queue.enabled && !serves)) {
         return INT64_MAX;
+    }
+    if (!has_share_state(p->core->image)) {
+        return limit_without_share_state(guard);
     }
     if (p->settings.remote.enabled) { /* a tiered replica deletes only what the store has */
         return serves && waits_for_groups(p) ? 0 : INT64_MAX;
@@ -197,8 +266,11 @@ static void role_changed(struct partition_observer *o)
 
 static void closed(struct partition_observer *o)
 {
+    struct retention_guard *guard = CONTAINER_OF(o, struct retention_guard, observer);
+
     cancel_requests(o);
-    mem_free(CONTAINER_OF(o, struct retention_guard, observer));
+    metadata_sync_cancel(&guard->sync);
+    mem_free(guard);
 }
 
 static const struct partition_hooks hooks = {.role_changed = role_changed,
@@ -206,15 +278,10 @@ static const struct partition_hooks hooks = {.role_changed = role_changed,
                                              .retained_from = retained_from,
                                              .deletable_end = deletable_end};
 
-static bool has_share_state(const struct image *image)
-{
-    return image != NULL && image_topic_by_name(image, SHARE_STATE_TOPIC) != NULL;
-}
-
 void retention_guard_attach(struct partition *p)
 {
     struct retention_guard *guard = !p->deleted && needs_guard(p) &&
-                                            has_share_state(p->core->image) &&
+
                                             partition_observer(p, &hooks) == NULL
                                         ? mem_zalloc(1, sizeof(*guard))
                                         : NULL;
@@ -253,17 +320,6 @@ void retention_guard_catch_up(struct partition *p)
             share_expiry_begin(l, start);
             pause_until_saved(l);
         }
-    }
-}
-
-void retention_guards_image_changed(struct core *c, const struct image *old)
-{
-    if (has_share_state(old) || !has_share_state(c->image)) {
-        return;
-    }
-    map_for_each(&c->partitions.by_key, link)
-    {
-        retention_guard_attach(CONTAINER_OF(link, struct partition, link));
     }
 }
 

@@ -339,7 +339,7 @@ void share_leaders_image_changed(struct core *c, const struct image *old)
 {
     struct share_core *sc = c->share_core;
 
-    retention_guards_image_changed(c, old);
+    (void)old;
     if (sc != NULL) {
         sc->image_number++;
         dead_letters_recheck(sc);

@@ -260,6 +260,31 @@ TEST(queue_limits_retention_without_groups_needs_no_reserve_on_any_node)
     check_retention_without_reserve(&(struct trio){.count = 3, .arena = arena}, 7);
 }
 
+/* No node can write its vote, so none can confirm that the cluster has no share group. */
+TEST(queue_limits_retention_cures_full_disks_without_a_controller)
+{
+    struct trio t = {.count = 3, .arena = arena};
+
+    stage_start(&t, PAIRS("retention.ms", "200000"), NULL);
+    (void)fill_disks(&t);
+    for (int i = 0; i < t.count; i++) {
+        struct sim_disk *disk = sim_node_disk(t.at[i].machine);
+
+        sim_disk_capacity_set(disk, sim_disk_used(disk) + (100 << 10));
+        sim_net_cut_both(t.at[i].machine, t.at[(i + 1) % t.count].machine);
+    }
+    stage_run_ms(&t, 220000);
+    for (int i = 0; i < t.count; i++) {
+        CHECK_EQ(plog_start(replica_on(&t, i)->log), 0);
+    }
+    sim_net_heal_all(t.sim);
+    stage_run_ms(&t, 20000);
+    for (int i = 0; i < t.count; i++) {
+        CHECK(plog_start(replica_on(&t, i)->log) > 0);
+    }
+    trio_free(&t);
+}
+
 /* Produces until the node is full and lags by more than its reserve. */
 static void fill_disk_of(struct trio *t, int node)
 {

@@ -1,4 +1,7 @@
 /* tests/unit/share_expiry_test.c: a record that retention has deleted on a leader is not delivered by the next one. */
+#include "broker/image/internal_topics.h"
+#include "broker/maps/durable_map_store.h"
+#include "broker/maps/durable_map_wire.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
 #include "tests/sim/share_requests.h"
@@ -158,5 +161,95 @@ TEST(share_expired_offsets_beyond_the_log_delete_no_new_record)
         stage_settle(&t, stage_fetch(&t, "a", 3, 5000), SHARE_ACK_ACCEPT);
         CHECK_EQ(plog_start(replica_on(&t, stage_leader(&t))->log), 0);
     }
+    trio_free(&t);
+}
+
+/* The absent node's metadata has no share group yet. The retry begins long before the record expires. */
+TEST(share_retries_survive_on_a_node_that_missed_the_first_group)
+{
+    for (uint64_t seed = 0; seed < 12; seed++) {
+        struct trio t = {.count = 3,
+                         .arena = arena,
+                         .seed = seed,
+                         .settings = PAIRS("log.retention.check.interval.ms", "1000",
+                                           "auto.leader.rebalance.enable", "false")};
+
+        stage_start(&t, PAIRS("retention.ms", "40000", "weir.queue", seed < 8 ? "false" : "true"),
+                    PAIRS("weir.share.backoff.ms", "600000"));
+        if (stage_leader(&t) == 0) {
+            trio_stop(&t, 0);
+            trio_up(&t, 0);
+            stage_run_ms(&t, 3000);
+        }
+        const int absent = seed % 2 == 0 ? 3 - stage_leader(&t) : stage_leader(&t);
+
+        stage_produce(&t, (struct stage_batch){0});
+        stage_run_ms(&t, 5000);
+        CHECK(stage_topic(&t, SHARE_STATE_TOPIC) == NULL);
+        if (seed % 4 < 2) {
+            sim_net_cut_both(t.at[absent].machine, t.at[0].machine);
+            sim_net_cut_both(t.at[absent].machine, t.at[3 - absent].machine);
+        } else {
+            sim_node_pause(t.at[absent].machine, (uint64_t)45 * US_PER_S);
+        }
+        stage_run_ms(&t, 20000);
+        const struct stage_call *c = stage_fetch(&t, "a", 1, 10000);
+
+        CHECK_ACQUIRED(c, 0);
+        stage_settle(&t, c, SHARE_ACK_RELEASE);
+        stage_run_ms(&t, 25000);
+        sim_net_heal_all(t.sim);
+        stage_run_ms(&t, 20000);
+        for (int i = 0; i < t.count; i++) {
+            CHECK_SAYS(plog_start(replica_on(&t, i)->log) == 0, "seed %d, node %d", (int)seed, i);
+        }
+        trio_free(&t);
+        arena_reset(arena);
+    }
+}
+
+static void note_response(struct core *on, void *out, struct bytes response)
+{
+    (void)on;
+    CHECK_OK(durable_map_response_parse(response, out));
+}
+
+/* Asks a leader of the state topic, which has no room, about a partition that it does not know. */
+static bool is_reported_empty(struct trio *t, int node)
+{
+    const struct uuid *topic = &stage_topic(t, SHARE_STATE_TOPIC)->id;
+    struct core *c = trio_enter(t, node, core_of_partition(t->at[node].node, topic, 0));
+    struct durable_map_response response = {0};
+    uint8_t open[DURABLE_MAP_REQUEST_HEAD_BYTES];
+
+    durable_map_request_put(&(struct durable_map_request){.kind = DURABLE_MAP_OPEN,
+                                                          .topic_id = stage_topic(t, JOBS)->id,
+                                                          .partition = 7},
+                            open);
+    struct partition *p = partition_find(c, topic, 0);
+
+    p->replica.role.serving = false; /* makes machine_has_room() fail */
+    durable_map_store_serve(c, p, (struct bytes){open, sizeof(open)},
+                            (struct durable_map_reply){note_response, &response});
+    p->replica.role.serving = true;
+    trio_leave(c);
+    stage_run_ms(t, 8000);
+    CHECK_EQ(response.status, DURABLE_MAP_RETRY);
+    return response.session == DURABLE_MAP_SEEN_EMPTY;
+}
+
+/* Its successor may have stored a group with retries. */
+TEST(share_state_is_not_reported_empty_by_a_leader_that_is_cut_off)
+{
+    struct trio t = {.count = 3, .arena = arena};
+
+    stage_start(&t, NULL, NULL);
+    CHECK_EQ(stage_fetch(&t, "a", 1, 5000)->count, 0);
+    const int node = leader_of(stage_topic(&t, SHARE_STATE_TOPIC), 0).broker;
+
+    CHECK(is_reported_empty(&t, node));
+    sim_net_cut_both(t.at[node].machine, t.at[(node + 1) % 3].machine);
+    sim_net_cut_both(t.at[node].machine, t.at[(node + 2) % 3].machine);
+    CHECK(!is_reported_empty(&t, node));
     trio_free(&t);
 }
