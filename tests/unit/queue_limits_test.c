@@ -260,8 +260,8 @@ TEST(queue_limits_retention_without_groups_needs_no_reserve_on_any_node)
     check_retention_without_reserve(&(struct trio){.count = 3, .arena = arena}, 7);
 }
 
-/* No node can write its vote, so none can confirm that the cluster has no share group. */
-TEST(queue_limits_retention_cures_full_disks_without_a_controller)
+/* A node that is cut off cannot confirm that the cluster has no share group. */
+TEST(queue_limits_retention_cures_full_disks_once_nodes_reconnect)
 {
     struct trio t = {.count = 3, .arena = arena};
 
@@ -300,6 +300,24 @@ static void fill_disk_of(struct trio *t, int node)
         stage_run_ms(t, 4000);
     }
     CHECK(store_is_full(replica_on(t, node)->core->store));
+}
+
+TEST(queue_limits_retention_cures_a_full_disk_without_the_controller)
+{
+    struct trio t = {.count = 3, .arena = arena};
+
+    stage_start(&t, NULL, NULL);
+    const int controller = image_controller_id(trio_image(&t, 0)),
+              next = (controller + 1) % t.count;
+    const int full = next == stage_leader(&t) ? (next + 1) % t.count : next;
+
+    fill_disk_of(&t, full);
+    sim_net_cut_both(t.at[full].machine, t.at[controller].machine);
+    stage_run_ms(&t, 3000);
+    replica_on(&t, full)->settings.retention_ms = 1000; /* so that no leader deletes for it */
+    stage_run_ms(&t, 8000);
+    CHECK(plog_start(replica_on(&t, full)->log) > 0);
+    trio_free(&t);
 }
 
 TEST(queue_limits_retention_without_a_leader_waits_only_for_groups)
