@@ -12,6 +12,9 @@
 /* The source has a commit, which waits for its output. */
 #define FIRST_OFFSET_WAITING BYTES("weir-link:waiting")
 
+/* The replica_id of the coordinator's ListOffsets. The leader refuses it until it knows of the failover, and so has paused retention. */
+enum { FIRST_OFFSET_REPLICA_ID = -30770 };
+
 static inline bool marks_first_offset(struct bytes metadata)
 {
     return bytes_equal(metadata, FIRST_OFFSET_UNCOMMITTED) ||

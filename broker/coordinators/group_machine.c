@@ -186,6 +186,13 @@ const struct groups *group_machine_groups(const struct machine *m)
     return machine_is_active(m) ? ((const struct hosted_groups *)machine_state(m))->groups : NULL;
 }
 
+bool group_machine_awaits_promotion(const struct machine *m)
+{
+    const struct hosted_groups *h = machine_state(m);
+
+    return offsets_await_promotion(h->groups, h->rewind.deleted_end);
+}
+
 enum kafka_error group_streams_protocol_refusal(const struct request *rq)
 {
     struct bytes protocols =

@@ -23,3 +23,5 @@ void group_machine_run(struct machine *m, struct coordinator_call *call,
                        group_operation *operation);
 /* Returns the groups of one partition, or NULL if its coordinator is loading or stopped. */
 const struct groups *group_machine_groups(const struct machine *m);
+/* For an active machine: true until the first offsets of promoted topics are durably deleted (protocol/first_offsets.h). */
+bool group_machine_awaits_promotion(const struct machine *m);

@@ -5,6 +5,7 @@
 #include "broker/coordinators/rewind_monitor.h"
 
 #include "broker/image/leaders.h"
+#include "protocol/first_offsets.h"
 #include "schema/apis.h"
 
 enum { PAGE_OFFSETS = 256, ARENA_BYTES = 32 << 20, RETRY_US = 250 * US_PER_MS, CALL_US = US_PER_S };
@@ -60,7 +61,8 @@ static void ask_start(struct task *t, const struct unchecked_offset *u, int32_t 
                                                        .timestamp = AT_EARLIEST,
                                                        .weir_time_of_offset = -1};
     struct list_offsets_request_topic topic = {.name = u->topic, .partitions = {&partition, 1}};
-    const struct list_offsets_request in = {.replica_id = -1, .topics = {&topic, 1}};
+    const struct list_offsets_request in = {.replica_id = FIRST_OFFSET_REPLICA_ID,
+                                            .topics = {&topic, 1}};
 
     task_call(t,
               (struct task_call){.to = task_leader(u->topic_id, u->partition),
@@ -90,6 +92,7 @@ static void ask_next(struct task *t)
 
         if (u->check == OFFSET_CHECK_PROMOTED) {
             m->failed += !offsets_rewind(m->groups, u, -1);
+            m->deleted_end = offsets_written_end(m->groups);
         } else if (partition.current_leader_epoch < u->forced_term) {
             m->failed++; /* a leader from before the recovery may still have the lost records */
         } else if (u->check == OFFSET_CHECK_START) {

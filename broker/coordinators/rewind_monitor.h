@@ -14,7 +14,8 @@ struct rewind_monitor {
     struct groups *groups;
     struct unchecked_offset *offsets; /* the current page */
     int32_t count, at;
-    int32_t failed; /* offsets that this pass has left unchecked */
+    int32_t failed;      /* offsets that this pass has left unchecked */
+    int64_t deleted_end; /* offsets_written_end() after the last deletion for a promotion */
     struct offset_for_leader_epoch_response response;
     struct list_offsets_response listed;
 };

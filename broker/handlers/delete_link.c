@@ -33,7 +33,8 @@ static void decide_delete_link(struct metadata *m, struct link_change *c)
                                         "The link has %d mirror topic(s). Promote them, fail them "
                                         "over or delete them first.",
                                         mirrors));
-    } else if (mirrors == 0 || link_change_is_applied(m, c, link)) {
+    } else if (link_change_is_settled(m, c, link) &&
+               (mirrors == 0 || link_change_is_applied(m, c, link))) {
         metadata_store_old_reservations(m);
         metadata_put_record(m, &remove_link_record_message,
                             &(struct remove_link_record){.name = link->name});

@@ -20,10 +20,12 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/backup_restore.h"
+#include "broker/image/cluster_links.h"
 #include "broker/image/config_view.h"
 #include "broker/partition/partition_doubles.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/remote_search.h"
+#include "protocol/first_offsets.h"
 
 enum { READ_COMMITTED = 1, PRECISE_MS = 1000 };
 
@@ -51,7 +53,8 @@ struct offset_listing {
     struct request *rq;
     const struct list_offsets_request_partition *in;
     struct list_offsets_response_partition *out;
-    bool committed;     /* nothing past the last stable offset */
+    bool committed; /* nothing past the last stable offset */
+    bool needs_writable;
     int32_t timeout_ms; /* 0: the broker's setting */
     struct plog_find remote;
     int64_t visible_end; /* for this reader, when the search began */
@@ -237,7 +240,9 @@ static void listing_at_owner(struct partition_op *op, struct partition *p)
 
     l->error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER
                          : partition_check_epoch(p, l->in->current_leader_epoch);
-    if (p != NULL && image_is_restoring_topic(p->core->image, p->key.topic_id)) {
+    if (p != NULL && (image_is_restoring_topic(p->core->image, p->key.topic_id) ||
+                      (l->needs_writable &&
+                       !mirror_is_writable(image_mirror(p->core->image, p->key.topic_id))))) {
         l->error = KAFKA_LEADER_NOT_AVAILABLE;
     }
     if (l->error != KAFKA_NONE) {
@@ -325,6 +330,7 @@ static void list_one(struct request *rq, const struct image_topic *topic,
         .in = in,
         .out = out,
         .committed = all->isolation_level == READ_COMMITTED,
+        .needs_writable = all->replica_id == FIRST_OFFSET_REPLICA_ID,
         .timeout_ms = all->timeout_ms,
         .timestamp = -1,
         .offset = -1,

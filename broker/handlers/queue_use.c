@@ -1,5 +1,7 @@
 /* broker/handlers/queue_use.c: QueueUse, one of Weir's own requests: visits this node's leaders and group coordinators.
  * broker/queues/limits/queue_survey.c sends it.
+ *
+ * If __consumer_offsets is the only topic, it is busy while a coordinator still needs the mirror record of a promoted topic.
  */
 #include "schema/queue_use.h"
 #include "broker/handlers/handler.h"
@@ -29,6 +31,9 @@ static void report_coordinators(struct core *on, struct use_report *r)
         if (group_machine_groups(m) != NULL) {
             r->out->coordinators += queue_survey_weight(machine_partition(m));
             groups_report_readers(group_machine_groups(m), r);
+            if (r->in->topics.len == 1 && bytes_equal(r->in->topics.at[0], OFFSETS_TOPIC)) {
+                r->out->uses.at[0].is_busy |= group_machine_awaits_promotion(m);
+            }
         }
     }
     for (int32_t i = 0; offsets != NULL && i < r->in->groups.len; i++) {

@@ -6,6 +6,7 @@
 #include "broker/links/link_change.h"
 
 #include "base/err_explain.h"
+#include "broker/image/internal_topics.h"
 #include "broker/image/link_checkpoints.h"
 #include "broker/links/failover_notes.h"
 #include "broker/links/link_filter.h"
@@ -13,6 +14,7 @@
 #include "broker/links/status_query.h"
 #include "broker/metadata/schema_records.h"
 #include "broker/outbound/outbound_settings.h"
+#include "broker/queues/limits/queue_survey.h"
 #include "broker/security/audit_change.h"
 #include "protocol/link_notes.h"
 #include "schema/apis.h"
@@ -21,7 +23,8 @@
 enum { URL_BYTES_MAX = 2048, RATE_LIMIT_MIN = 1024 };
 
 enum {
-    APPLY_WAIT_US = 8 * US_PER_S, /* commands wait 10 s for a response */
+    APPLY_WAIT_US = 8 * US_PER_S,  /* commands wait 10 s for a response */
+    SURVEY_WAIT_US = 6 * US_PER_S, /* the last survey may take 3 s more */
     APPLY_POLL_US = 100 * US_PER_MS,
     STATUS_CALL_US = US_PER_S,
 };
@@ -30,6 +33,8 @@ struct checkpoint_wait {
     struct task task;
     struct link_change *change;
     struct link_status_response status;
+    struct queue_survey survey;
+    struct bytes surveyed_topic;
 };
 
 struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url)
@@ -129,7 +134,7 @@ struct bytes link_check(const struct image *image, const struct link_record *lin
     return arena->exhausted ? BYTES("The broker is out of memory.") : why;
 }
 
-/* ---- waiting until the groups are ready for a failover ---- */
+/* ---- waiting until the groups are ready for a failover or a deletion ---- */
 
 static void submit(struct link_change *c);
 static void ask_task(struct task *t);
@@ -213,15 +218,57 @@ static void ask_task(struct task *t)
               task_responded);
 }
 
+static task_step start_survey;
+
+static void survey_again(struct checkpoint_wait *w)
+{
+    if (task_time_left_us(&w->task) > APPLY_WAIT_US - SURVEY_WAIT_US &&
+        task_retry(&w->task, APPLY_POLL_US, start_survey)) {
+        return;
+    }
+    link_change_refuse(
+        w->change, KAFKA_REQUEST_TIMED_OUT,
+        BYTES(
+            "Nothing was changed, because a group coordinator has not confirmed the promotion, so "
+            "its groups could read old records again. See `weir cluster health` and try again."));
+    request_release(w->change->rq);
+}
+
+static void surveyed(struct task *t)
+{
+    struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, survey.task);
+
+    if (w->survey.is_complete && !w->survey.uses[0].is_busy) {
+        w->change->settled_version = w->survey.in.metadata_version;
+        submit(w->change);
+    } else {
+        survey_again(w);
+    }
+}
+
+static void start_survey(struct task *t)
+{
+    struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, task);
+
+    task_reset(&w->survey.task);
+    w->surveyed_topic = OFFSETS_TOPIC;
+    w->survey.in =
+        (struct queue_use_request){.wants_readers = true, .topics = {&w->surveyed_topic, 1}};
+    queue_survey_start(&w->survey, surveyed);
+}
+
 static void end_wait(struct request *rq)
 {
-    task_deinit(&((struct checkpoint_wait *)rq->handler_state)->task);
+    struct checkpoint_wait *w = rq->handler_state;
+
+    task_deinit(&w->task);
+    task_deinit(&w->survey.task);
 }
 
 static void await_checkpoint(struct link_change *c)
 {
     if (c->wait != NULL) {
-        ask_again(c->wait);
+        (c->needs_survey ? survey_again : ask_again)(c->wait);
         return;
     }
     c->wait = ARENA_NEW(c->rq->arena, struct checkpoint_wait);
@@ -234,7 +281,29 @@ static void await_checkpoint(struct link_change *c)
     c->rq->sent = end_wait;
     task_init(&c->wait->task, c->rq->core, link_arena_bytes_max(c->rq->core));
     task_set_timeout(&c->wait->task, APPLY_WAIT_US);
-    ask_task(&c->wait->task);
+    task_init(&c->wait->survey.task, c->rq->core, QUEUE_SURVEY_BYTES_MAX);
+    (c->needs_survey ? start_survey : ask_task)(&c->wait->task);
+}
+
+bool link_change_is_settled(const struct metadata *m, struct link_change *c,
+                            const struct link_record *link)
+{
+    const struct image *image = metadata_draft(m);
+
+    c->needs_survey = false;
+    if (!image_allows(image, FEATURE_LEVEL_7) ||
+        image_topic_by_name(image, OFFSETS_TOPIC) == NULL) {
+        return true; /* a broker may lack QueueUse, or there are no groups */
+    }
+    for (int32_t i = 0; i < image_record_count(image, RECORDS_MIRROR); i++) {
+        const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, i);
+
+        c->needs_survey |= uuid_equal(mirror->link_id, link->link_id) &&
+                           mirror->state == MIRROR_PROMOTED &&
+                           mirror->revision >= c->settled_version;
+    }
+    c->is_waiting = c->needs_survey;
+    return !c->is_waiting;
 }
 
 bool link_change_is_applied(const struct metadata *m, struct link_change *c,

@@ -20,7 +20,7 @@ struct link_change {
     struct bytes *message;
     int32_t *result_count; /* may be NULL; set to 0 if the change could not be written */
 
-    bool is_waiting; /* set by link_change_is_applied() */
+    bool is_waiting; /* set by link_change_is_applied() and link_change_is_settled() */
 
     /* Private from here on. */
     struct metadata_change change;
@@ -28,7 +28,8 @@ struct link_change {
     struct uuid link_id;
     int64_t applied_revision;
     bool has_asked, lacks_topics; /* the task has said whether it knows what all groups read */
-    bool has_given_up;
+    bool has_given_up, needs_survey;
+    int64_t settled_version; /* the coordinators have applied the promotions before this metadata */
 };
 
 /* Copies `c` into the request's arena, and holds the request until the audited change is done. */
@@ -43,6 +44,10 @@ const struct link_record *link_change_find(const struct metadata *m, struct link
 /* For a failover. Returns false if the link's checkpoint may not be applied completely, or without one, if a running group may lack an
  * offset. decide() must then change nothing: it runs again when that is settled, or else the request is refused. */
 bool link_change_is_applied(const struct metadata *m, struct link_change *c,
+                            const struct link_record *link);
+/* The same for a deletion. Returns false if a coordinator may still have a first offset of a promoted topic. Without the mirror record
+ * it would keep that offset, as after a failover. */
+bool link_change_is_settled(const struct metadata *m, struct link_change *c,
                             const struct link_record *link);
 /* Returns the record of a topic that becomes a mirror of the link with this change. */
 struct mirror_record link_new_mirror(const struct metadata *m, const struct link_record *link,

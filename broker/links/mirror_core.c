@@ -351,6 +351,15 @@ static void closed(struct partition_observer *o)
     partition_state_free(CONTAINER_OF(o, struct mirror_partition, observer));
 }
 
+/* A failover puts groups at the leader's log start, so a follower must not be ahead of it. Tiered replicas share their log start. */
+static bool leaves_retention_to_leader(const struct partition *p)
+{
+    return replica_is_replicated(&p->replica) &&
+           p->replica.role.leader != p->core->node->broker_id &&
+           !mirror_is_writable(image_mirror(p->core->image, p->key.topic_id)) &&
+           !p->settings.remote.enabled && !store_is_full(plog_store(p->log));
+}
+
 /* The same records can take more bytes here, so the source's retention.bytes could delete records that the source still has. The source's
  * log start bounds the mirror instead. If the link copies no settings, the limit is the operator's, and applies. */
 static int64_t retention_bytes(const struct partition_observer *o)
@@ -363,7 +372,7 @@ static int64_t retention_bytes(const struct partition_observer *o)
 
     if (mirror_is_writable(record) || mirror_is_restoring(record) ||
         link_skips_step(image_link_by_id(p->core->image, record->link_id), &link_sync_settings)) {
-        return holds_retention(m) ? -1 : bytes;
+        return holds_retention(m) || leaves_retention_to_leader(p) ? -1 : bytes;
     }
     if (m->client == NULL || mirror_wanted_start(m) <= partition_log_start_min(p)) {
         return -1;
@@ -375,7 +384,9 @@ static int64_t retention_bytes(const struct partition_observer *o)
 
 static int64_t retained_from(struct partition_observer *o)
 {
-    return holds_retention(CONTAINER_OF(o, struct mirror_partition, observer)) ? 0 : INT64_MAX;
+    const struct mirror_partition *m = CONTAINER_OF(o, struct mirror_partition, observer);
+
+    return holds_retention(m) || leaves_retention_to_leader(m->partition) ? 0 : INT64_MAX;
 }
 
 static const struct partition_hooks hooks = {.moved = moved,

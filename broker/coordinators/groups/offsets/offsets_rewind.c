@@ -213,3 +213,39 @@ bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t 
     coordinator_end(&g->base);
     return true;
 }
+
+int64_t offsets_written_end(const struct groups *g)
+{
+    return g->base.end_offset +
+           (list_empty(&g->base.touched) ? 0 : 1); /* a batch may wait for room */
+}
+
+static bool has_promoted(const struct groups *g, const struct offsets_topic *topic)
+{
+    const struct image_topic *t = image_topic_by_name(groups_image(g), topic->name);
+
+    map_for_each(&topic->partitions, link)
+    {
+        if (check_of(g, t, CONTAINER_OF(link, struct committed_offset, link)) ==
+            OFFSET_CHECK_PROMOTED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool offsets_await_promotion(const struct groups *g, int64_t deleted_end)
+{
+    map_for_each(&g->by_id, group_link)
+    {
+        const struct group *group = CONTAINER_OF(group_link, struct group, link);
+
+        map_for_each(&group->offsets.topics, link)
+        {
+            if (has_promoted(g, CONTAINER_OF(link, struct offsets_topic, link))) {
+                return true;
+            }
+        }
+    }
+    return g->base.durable_offset < deleted_end;
+}

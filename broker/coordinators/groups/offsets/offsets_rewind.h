@@ -42,3 +42,7 @@ int32_t offsets_list_unchecked(struct groups *g, struct arena *arena, int32_t sk
 /* Stores the offset as checked, or deletes it. `end` is what its check needs. Does nothing if the offset or the recovery has changed.
  * Returns false if the coordinator cannot write now. */
 bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t end);
+/* Once the log is durable up to the result, so is everything that offsets_rewind() has done. */
+int64_t offsets_written_end(const struct groups *g);
+/* Returns true if an offset is OFFSET_CHECK_PROMOTED, or the log is not durable up to `deleted_end`. */
+bool offsets_await_promotion(const struct groups *g, int64_t deleted_end);
