@@ -218,7 +218,7 @@ static void ask_task(struct task *t)
               task_responded);
 }
 
-static task_step start_survey;
+static void start_survey(struct task *t);
 
 static void survey_again(struct checkpoint_wait *w)
 {

@@ -3,16 +3,23 @@
 
     first_offsets_test.py [part of a test's name]
 """
+import contextlib
+import os
 import sys
 import time
 
-from ask import Client
-from cli import attempt, retry, weir
+from ask import Client, Refused, api
+from cli import REFUSED, attempt, retry, weir
+from disk.mounted import inside
+from disk_operation_test import HALF_MIB, leave_free, three_disks
 from failover_checks_test import FAILOVER, PLAIN, ask, await_round, leave_uncommitted, link, offsets, restart, skip_nothing
-from links import catch_up, mirror, values
+from links import catch_up, mirror, small_node, values
 from node import Tests, until
 from standby_limits_test import PROMPT, fetch_offsets, join, leave_finished_jobs
 from standby_test import PROMOTE, notes, regions
+
+FIRST_OFFSET_REPLICA_ID = -30770
+DELETE = ("link", "delete", "dr", "--yes")
 
 
 def await_retention(node):
@@ -43,13 +50,20 @@ def fill(node, count):
         retry(node.at, "produce", "orders", "--compression", "none", stdin="." * 600000)
 
 
+def copy_segments(east, west):
+    """One fetch of all records would put them into one segment, which retention.bytes does not delete."""
+    retry(east.at, "topic", "create", "orders", "-c", "segment.bytes=1MiB")
+    retry(east.at, "produce", "orders", "first")
+    link(west, east)
+    for count in range(2, 6):
+        fill(east, 1)
+        until(lambda count=count: len(values(west.at, "orders")) == count)
+
+
 def retention_pauses_after_a_failover():
     for command in (FAILOVER, ("link", "delete", "dr", "--failover", "--yes")):
         with regions(PROMPT) as (east, west):
-            retry(east.at, "topic", "create", "orders", "-c", "segment.bytes=1MiB")
-            retry(east.at, "produce", "orders", "first")
-            fill(east, 4)
-            link(west, east)
+            copy_segments(east, west)
             east.kill9()
             weir(west.at, *command)
             weir(west.at, "topic", "alter", "orders", "-c", "retention.bytes=1MiB", "--yes")
@@ -57,6 +71,66 @@ def retention_pauses_after_a_failover():
             assert "first" in values(west.at, "orders")
             fill(west, 3)
             until(lambda: attempt(west.at, "consume", "orders", "-e").stdout.startswith("."))
+
+
+def a_full_disk_ends_the_pause():
+    with three_disks(True) as (path, _, _), small_node() as east, small_node(PROMPT, f"log.dirs={path}") as west:
+        copy_segments(east, west)
+        weir(west.at, *FAILOVER)
+        weir(west.at, "topic", "alter", "orders", "-c", "retention.bytes=1MiB", "--yes")
+        await_retention(west)
+        assert "first" in values(west.at, "orders")
+        retry(west.at, "produce", "other", "a")
+        ballast = leave_free(west, path, 0)
+        with Client(west.at) as client:
+            def is_deleted():
+                with contextlib.suppress(Refused):
+                    client.produce("other", 0, HALF_MIB)
+                return first_offset(west)["offset"] > 0
+            until(is_deleted)
+        os.remove(ballast)
+        retry(west.at, "produce", "other", "b")
+
+
+def first_offset(node, replica_id=-1):
+    with Client(node.at) as client:
+        response = client.ask(api("list_offsets"), 1, {
+            "replica_id": replica_id, "topics": [{"name": "orders", "partitions": [{"partition_index": 0, "timestamp": -2}]}]})
+    return response["topics"][0]["partitions"][0]
+
+
+def a_leader_gives_its_log_start_only_after_the_failover():
+    with regions() as (east, west):
+        retry(east.at, "produce", "orders", "a")
+        link(west, east)
+        assert first_offset(west)["offset"] == 0
+        assert first_offset(west, FIRST_OFFSET_REPLICA_ID)["error_code"] == "LEADER_NOT_AVAILABLE"
+        weir(west.at, *FAILOVER)
+        until(lambda: first_offset(west, FIRST_OFFSET_REPLICA_ID)["offset"] == 0)
+
+
+def a_deletion_waits_for_the_promotion():
+    """An open transaction keeps the coordinator from deleting an offset."""
+    with regions() as (east, west), Client(west.at) as client:
+        leave_uncommitted(east)
+        link(west, east, *PLAIN)
+        until(lambda: skip_nothing(west))
+
+        def init_producer():
+            client.call("find_coordinator", 1, key="t", key_type=1)
+            response = client.call("init_producer_id", 1, transactional_id="t", transaction_timeout_ms=300000)
+            return response["error_code"] == "NONE" and response
+        given = until(init_producer)
+        producer = {"transactional_id": "t", "producer_id": given["producer_id"], "producer_epoch": given["producer_epoch"]}
+        client.call("add_offsets_to_txn", 1, group_id="modern", **producer)
+        client.call("txn_offset_commit", 1, group_id="modern", **producer,
+                    topics=[{"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 1}]}])
+        weir(west.at, *PROMOTE)
+        assert "not confirmed the promotion" in weir(west.at, *DELETE, expect=REFUSED)[1]
+        client.call("end_txn", 1, committed=False, **producer)
+        weir(west.at, *DELETE)
+        restart(west)
+        assert (offsets(west, "classic"), offsets(west, "modern")) == ({0: 1}, {})
 
 
 def a_failed_last_round_keeps_them():
@@ -102,8 +176,12 @@ def a_stopped_group_is_named():
 
 def main():
     tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
+    obstacle = inside((), ())
+    if obstacle:
+        tests.skip("a full disk", obstacle)
     for test in (a_failover_follows_the_log_start, retention_pauses_after_a_failover, a_failed_last_round_keeps_them,
-                 a_promotion_deletes_them_at_level_6, a_stopped_group_is_named):
+                 a_promotion_deletes_them_at_level_6, a_stopped_group_is_named, a_leader_gives_its_log_start_only_after_the_failover,
+                 a_deletion_waits_for_the_promotion, *(() if obstacle else (a_full_disk_ends_the_pause,))):
         if wanted in test.__name__:
             tests.test(test)
     tests.end()
