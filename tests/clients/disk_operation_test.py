@@ -261,11 +261,24 @@ def a_disk_that_hangs_is_shown(a, *_):
         until(lambda: disks(node)[b]["state"] == "online")
 
 
+def the_only_disk_is_shown_as_full(a, *_):
+    with node_on([a]) as node, Client(node.at) as client:
+        def is_full():
+            with contextlib.suppress(Refused):
+                client.produce("orders", 0, HALF_MIB)
+            return disks(node)[a]["state"] == "full"
+        retry(node.at, "produce", "orders", "first")
+        ballast = leave_free(node, a, 0)
+        until(is_full)
+        os.remove(ballast)
+        until(lambda: disks(node)[a]["state"] == "online")
+
+
 def main():
     tests, obstacle = Tests(), inside(("mkfs.ext4", "losetup", "fsfreeze"))
     anywhere = [a_shared_file_system_counts_once, a_drain_needs_the_feature_level, an_offline_disk_is_shown]
     mounted = [a_disk_is_drained_and_removed, a_drain_checks_the_room, a_full_disk_ends_no_backup_hold_on_another,
-               copies_from_other_nodes_look_at_single_disks, a_disk_that_hangs_is_shown, equal_disks_get_equal_shares]
+               copies_from_other_nodes_look_at_single_disks, a_disk_that_hangs_is_shown, equal_disks_get_equal_shares, the_only_disk_is_shown_as_full]
     if obstacle:
         tests.skip("small disks", obstacle)
     for test in anywhere + ([] if obstacle else mounted):

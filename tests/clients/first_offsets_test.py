@@ -12,7 +12,17 @@ from ask import Client, Refused, api
 from cli import REFUSED, attempt, retry, weir
 from disk.mounted import inside
 from disk_operation_test import HALF_MIB, leave_free, three_disks
-from failover_checks_test import FAILOVER, PLAIN, ask, await_round, leave_uncommitted, link, offsets, restart, skip_nothing
+from failover_checks_test import (
+    FAILOVER,
+    PLAIN,
+    ask,
+    await_round,
+    leave_uncommitted,
+    link,
+    offsets,
+    restart,
+    skip_nothing,
+)
 from links import catch_up, mirror, small_node, values
 from node import Tests, until
 from standby_limits_test import PROMPT, fetch_offsets, join, leave_finished_jobs

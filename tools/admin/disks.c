@@ -134,6 +134,8 @@ static void take_topic(struct arena *arena, const struct describe_log_dirs_respo
         if (p->is_future_key != futures || is_offline) {
             continue;
         }
+        /* A node with one directory reports its state only through the replicas. */
+        d->at[at].is_full |= d->count == 1 && bytes_equal(p->weir_fault, BYTES("full"));
         d->at[at].bytes += r.bytes;
         if (futures) {
             take_future(d, &r);
