@@ -21,7 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct sns_filter *flat = NULL, *nested = NULL;
     struct arena arena;
     struct sns_document document = {.message = &message, .arena = &arena};
-    enum sns_verdict verdict, of_copy;
+    enum sns_verdict verdict, of_copy = SNS_MATCH;
 
     arena_init(&arena, 256 << 20);
     if (sns_filter_compile(&arena, policy, SNS_FILTER_BODY, &nested) == OK) {
@@ -29,7 +29,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         (void)sns_filter_copy(nested, copy);
         ASSERT(sns_filter_apply(nested, &document, &verdict) == OK);
-        ASSERT(sns_filter_apply(copy, &document, &of_copy) == OK && of_copy == verdict);
+
+        struct sns_progress progress = {0};
+        enum err e = ERR_AGAIN;
+
+        for (int64_t work = 1; e == ERR_AGAIN; work += 1 + work / 8) {
+            e = sns_filter_continue(copy, &document, &progress, work, &of_copy);
+        }
+        ASSERT(e == OK && of_copy == verdict);
     }
     if (sns_filter_compile(&arena, policy, SNS_FILTER_ATTRIBUTES, &flat) == OK) {
         ASSERT(nested != NULL && sns_filter_apply(flat, &document, &verdict) == OK);

@@ -27,6 +27,17 @@ static bool applies(struct arena *arena, const char *policy, enum sns_filter_sco
 
     (void)sns_filter_copy(filter, copy);
     CHECK_OK(sns_filter_apply(copy, &document, &verdict));
+    for (int64_t first = 1; first <= 3; first++) { /* pauses change nothing */
+        struct sns_progress progress = {0};
+        enum sns_verdict resumed = SNS_UNPARSED;
+        enum err e = ERR_AGAIN;
+
+        for (int64_t turn = 0; e == ERR_AGAIN && turn < 1000; turn++) {
+            e = sns_filter_continue(copy, &document, &progress, turn < 30 ? first : 100000,
+                                    &resumed);
+        }
+        CHECK_SAYS(e == OK && resumed == verdict, "%s", policy);
+    }
     return sns_verdict_may_match(verdict);
 }
 

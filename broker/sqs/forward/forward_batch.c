@@ -16,6 +16,7 @@ enum {
     PLAN_ARENA_BYTES = 256 << 20,
     UNPACKED_BYTES_MAX = 128 << 20,
     WRITE_BYTES_SOFT = 512 << 10, /* further records are released, and come with the next fetch */
+    FILTER_US_SOFT = 10 * US_PER_MS, /* the same after this time, if there is a filter */
     REFUSALS_MAX = 8192,
     HALVINGS_MAX = 8, /* leaves one record */
 };
@@ -157,6 +158,14 @@ static bool ends_write(const struct forward_plan *p, const struct planned_record
             p->count == FORWARD_RECORDS_MAX >> p->batch->halvings);
 }
 
+/* A costly message is the last of its plan, so that its verdict is still known if the plan is made again. */
+static bool is_out_of_time(const struct forward_plan *p, int64_t offset)
+{
+    return p->has_verdict &&
+           ((p->policy->costly.state != COSTLY_NONE && p->policy->costly.offset == offset) ||
+            env_now_us(p->batch->core->env) - p->started_us >= FILTER_US_SOFT);
+}
+
 static enum err plan_record(struct forward_plan *p, const struct forward_source *source,
                             int8_t *ack)
 {
@@ -179,8 +188,8 @@ static enum err plan_record(struct forward_plan *p, const struct forward_source 
         p->count++;
         p->batch->bytes += next->record.value.len + source->record.headers.len;
     }
-    p->is_full =
-        p->is_full || p->batch->bytes >= WRITE_BYTES_SOFT || p->arena.bytes >= PLAN_ARENA_BYTES / 8;
+    p->is_full = p->is_full || p->batch->bytes >= WRITE_BYTES_SOFT ||
+                 p->arena.bytes >= PLAN_ARENA_BYTES / 8 || is_out_of_time(p, source->place.offset);
     return OK;
 }
 
@@ -419,6 +428,7 @@ enum err forward_batch_start(struct forward_batch *b, const struct forwarding_re
     struct forward_plan p = {.batch = b,
                              .forwarding = forwarding,
                              .part = part,
+                             .started_us = env_now_us(b->core->env),
                              .policy = &b->prefilter->policy,
                              .image = b->core->image,
                              .source =
@@ -442,6 +452,7 @@ enum err forward_batch_start(struct forward_batch *b, const struct forwarding_re
     buf_deinit(&p.unpacked);
     if (e != OK) {
         forward_batch_clear(b);
+        b->needs_turn = p.needs_turn;
     } else if (b->pending == 0) {
         finish(b);
     }

@@ -33,6 +33,7 @@ struct forward_batch {
     struct share_ack *acks;
     int32_t ack_count;
     int32_t written, dropped;
+    bool needs_turn; /* with ERR_AGAIN: the filter has paused, so start again in a later turn */
     bool is_mostly_filtered;
     int64_t accepted_end;   /* all fetched records below this offset are accepted */
     enum kafka_error error; /* the error of a write that can be retried */

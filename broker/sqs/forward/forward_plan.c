@@ -136,7 +136,16 @@ static enum err filter_message(struct forward_plan *p, const struct forward_sour
         struct cached_message *cached = NULL;
 
         TRY(message_cache_add(cache, key, &source->record, &cached));
-        TRY(message_cache_apply(cache, cached, p->policy->filter, &verdict));
+        const enum err e =
+            message_cache_apply(cache, cached, p->policy->filter, &p->policy->costly, &verdict);
+
+        if (e == ERR_AGAIN && p->has_verdict) {
+            p->is_full = true;
+            return OK;
+        }
+        p->needs_turn = e == ERR_AGAIN;
+        TRY(e);
+        p->has_verdict = true;
         p->verdicts[verdict]++;
         if (!sns_verdict_may_match(verdict)) {
             return OK;

@@ -28,6 +28,9 @@ struct forward_plan {
     int64_t cursor_limit;          /* forward_cursor_limit(); -1 for a move task */
     struct copy_cursor
         first; /* of the first record; those of the others differ only in their sequences */
+    uint64_t started_us;
+    bool has_verdict; /* the filter has decided a record */
+    bool needs_turn;  /* it has paused at the first one */
     struct arena arena;
     struct buf unpacked;
     const struct image_topic *source;

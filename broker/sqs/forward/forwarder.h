@@ -51,7 +51,7 @@ enum forwarder_state {
     FORWARDER_FILTERING, /* a message that the prefilter does not skip */
     FORWARDER_FETCHING,  /* the share group, which acknowledges and acquires records */
     FORWARDER_QUEUED,    /* a share of the core's budget for writes */
-    FORWARDER_HELD,      /* the end of a checkpoint */
+    FORWARDER_HELD,      /* the end of a checkpoint, or its filter's next turn */
     FORWARDER_SEARCHING, /* a search of a queue for records that it has already */
     FORWARDER_SYNCING,   /* waits for current metadata */
     FORWARDER_WRITING,   /* the commit of the records in their queues */

@@ -1,6 +1,6 @@
 /* broker/sqs/forward/forwarder_write.c: the steps from a fetch to the end of its writes.
  *
- * A batch that needs a search or current metadata is planned again afterwards.
+ * A batch that needs a search, current metadata or more time for its filter is planned again afterwards.
  */
 #include "broker/sqs/forward/forwarder_steps.h"
 
@@ -12,6 +12,7 @@ enum {
     CROWDED_US = US_PER_S,        /* the pause if the budget for retries is used up */
     CONFLICT_US = 20 * US_PER_MS, /* lets a conflicting copy commit, so that a search finds it */
     HOLD_POLL_US = 5 * US_PER_MS,
+    FILTER_PAUSE_US = US_PER_MS,
     HELD_US_MAX = 10 * US_PER_S, /* from a fetch to its write; the locks expire after 30 s */
 };
 
@@ -75,6 +76,9 @@ void forwarder_write_granted(struct forward_claim *claim)
             FORWARDING_SUBSCRIPTION) { /* a move task needs the records again after a conflict */
             share_call_end(&f->call);
         }
+    } else if (f->batch.needs_turn) {
+        forwarder_set_state(f, FORWARDER_HELD);
+        task_sleep(&f->task, FILTER_PAUSE_US, after_hold);
     } else if (f->repeats.needs_search) {
         forwarder_begin_step(f, FORWARDER_SEARCHING, searched);
         forward_repeats_search(&f->repeats);

@@ -11,6 +11,8 @@ enum {
     BYTES_SOFT = 4 << 20,
     MESSAGE_BYTES_MAX = 512 << 20,
     MEMORY_PERCENT = 50,
+    CHEAP_WORK = 10 * 1000, /* see sns_filter_continue() */
+    TURN_WORK = 200 * 1000,
     KEPT_US = US_PER_S
 };
 
@@ -130,13 +132,47 @@ enum err message_cache_add(struct message_cache *cache, struct message_key key,
     return OK;
 }
 
-enum err message_cache_apply(struct message_cache *cache, struct cached_message *m,
-                             const struct sns_filter *filter, enum sns_verdict *out)
+static uint64_t hash_of(const struct cached_message *m)
 {
-    const enum err e = sns_filter_apply(filter, &m->document, out);
+    return bytes_hash(m->value, bytes_hash(m->headers, m->key.partition));
+}
 
+static enum err apply_costly(struct cached_message *m, const struct sns_filter *filter,
+                             struct sns_progress *begun, struct costly_message *costly,
+                             enum sns_verdict *out)
+{
+    if (costly->state == COSTLY_NONE || costly->offset != m->key.offset ||
+        costly->hash != hash_of(m)) {
+        const enum err e = sns_filter_continue(filter, &m->document, begun, TURN_WORK, out);
+
+        if (e == ERR_AGAIN) {
+            *costly = (struct costly_message){.state = COSTLY_PAUSED,
+                                              .offset = m->key.offset,
+                                              .hash = hash_of(m),
+                                              .progress = *begun};
+        }
+        return e;
+    }
+    if (costly->state == COSTLY_PAUSED) {
+        TRY(sns_filter_continue(filter, &m->document, &costly->progress, TURN_WORK,
+                                &costly->verdict));
+        costly->state = COSTLY_DECIDED;
+    }
+    *out = costly->verdict;
+    return OK;
+}
+
+/* An ordinary message does not touch `costly`, which is rarely in the CPU's cache. */
+enum err message_cache_apply(struct message_cache *cache, struct cached_message *m,
+                             const struct sns_filter *filter, struct costly_message *costly,
+                             enum sns_verdict *out)
+{
+    struct sns_progress progress = {0};
+    enum err e = sns_filter_continue(filter, &m->document, &progress, CHEAP_WORK, out);
+
+    e = e == ERR_AGAIN ? apply_costly(m, filter, &progress, costly, out) : e;
     charge(cache, m);
-    if (e != OK) {
+    if (e != OK && e != ERR_AGAIN) {
         message_cache_clear(cache);
     }
     return e;

@@ -7,6 +7,7 @@
 
 #include "broker/core/core.h"
 #include "broker/sqs/forward/forward_record.h"
+#include "broker/sqs/forward/subscription_policy.h"
 
 enum { MESSAGE_CACHE_SLOTS = 1024 };
 
@@ -37,7 +38,9 @@ struct cached_message *message_cache_find(const struct message_cache *cache,
 /* Copies and decodes the record, unless the cache has the same bytes. May return ERR_NOMEM. */
 enum err message_cache_add(struct message_cache *cache, struct message_key key,
                            const struct record *record, struct cached_message **out);
-/* Applies a filter as sns_filter_apply() does. A failure empties the cache. */
+/* Applies a filter as sns_filter_apply() does, but returns ERR_AGAIN after some milliseconds. The next call for that message and
+ * with the same `costly` continues. Any other failure empties the cache. */
 enum err message_cache_apply(struct message_cache *cache, struct cached_message *m,
-                             const struct sns_filter *filter, enum sns_verdict *out);
+                             const struct sns_filter *filter, struct costly_message *costly,
+                             enum sns_verdict *out);
 void message_cache_clear(struct message_cache *cache);

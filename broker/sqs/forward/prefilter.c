@@ -199,7 +199,8 @@ static enum err test_next_member(struct prefilter_cursor *k, struct cached_messa
     for (size_t i = 0; i < PREFETCH_LINES; i++) {
         __builtin_prefetch((const uint8_t *)later + i * LINE_BYTES);
     }
-    TRY(k->at.key.offset < m.end ? message_cache_apply(&k->all->cache, message, m.filter, &verdict)
+    TRY(k->at.key.offset < m.end ? message_cache_apply(&k->all->cache, message, m.filter,
+                                                       &m.prefilter->policy.costly, &verdict)
                                  : OK);
     if (sns_verdict_may_match(verdict)) {
         stop(m.prefilter, true);
@@ -256,7 +257,7 @@ static void visit(struct core *c, struct prefilter_cursor *k, uint64_t until_us)
          has_time = env_now_us(c->env) < until_us) {
         e = test_next_member(k, message);
     }
-    if (e != OK) {
+    if (e != OK && e != ERR_AGAIN) {
         stop_all(k, true);
     } else if (k->tested == k->members.len && k->tested > 0) {
         advance(c, k);

@@ -14,6 +14,7 @@
 
 enum {
     SNS_FILTER_BYTES_MAX = 30 << 10,
+    SNS_FILTER_TESTS_MAX = 500, /* including those inside anything-but */
 };
 
 enum sns_filter_scope { SNS_FILTER_ATTRIBUTES, SNS_FILTER_BODY };
@@ -51,3 +52,15 @@ static inline bool sns_verdict_may_match(enum sns_verdict verdict)
 /* The empty policy matches every message. Binary attributes count as absent. Fails only with ERR_NOMEM. */
 enum err sns_filter_apply(const struct sns_filter *filter, struct sns_document *document,
                           enum sns_verdict *out);
+
+/* The test at which a policy has paused. All zero at the start; private to sns_filter_match.c. */
+struct sns_progress {
+    int64_t steps;
+    int32_t key, scalar, test, excluded;
+    uint8_t held[SNS_FILTER_TESTS_MAX / 8 + 1]; /* a bit for each earlier key */
+};
+
+/* Like sns_filter_apply(), but returns ERR_AGAIN after about `work` units (at least 1), each of which takes some tens of nanoseconds
+ * at most. Then call it again with the same policy, message and progress. Pauses do not change the verdict. */
+enum err sns_filter_continue(const struct sns_filter *filter, struct sns_document *document,
+                             struct sns_progress *progress, int64_t work, enum sns_verdict *out);

@@ -9,7 +9,6 @@
 enum {
     KEYS_MAX = 5,
     COMBINATIONS_MAX = 150,
-    TESTS_MAX = 500, /* including those inside anything-but */
     DEPTH_MAX = 32,
     PATH_BYTES_MAX = 1024,
     WILDCARDS_MAX = 3,
@@ -35,7 +34,7 @@ static enum err new_tests(struct compiler *c, int32_t count, struct sns_test **o
     if (count == 0) {
         return REFUSE("Empty arrays are not allowed");
     }
-    if (count > TESTS_MAX - c->test_count) {
+    if (count > SNS_FILTER_TESTS_MAX - c->test_count) {
         return TOO_COMPLEX();
     }
     c->test_count += count;

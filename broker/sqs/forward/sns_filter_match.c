@@ -17,6 +17,16 @@ enum {
     STEPS_MAX = 4 * 1000 * 1000,
     NETWORK_STEPS = 30,
     BYTES_PER_STEP = 8,
+    NUMBER_WORK = 8, /* for a conversion; each step is a unit of work too */
+};
+
+/* One call. After a pause it takes the results of earlier keys from `progress`, and skips the scalars that have failed already. */
+struct run {
+    struct sns_progress *progress;
+    int64_t steps;
+    int64_t work, pause_at; /* it pauses when `steps` reaches pause_at */
+    int32_t key, scalar;    /* how many keys, and scalars of this key, are finished */
+    bool is_resuming, is_paused;
 };
 
 /* An asterisk stands for any text. Taking the first occurrence of each part between asterisks never loses a match. */
@@ -87,68 +97,122 @@ static bool passes(const struct sns_test *t, const struct scalar *value, int64_t
     case SNS_EXISTS:
         return t->is_true && node->kind != JSON_KIND_NULL && (!is_string || node->text.len > 0);
     case SNS_ANYTHING_BUT:
-        for (int32_t i = 0; i < t->excluded_count; i++) {
-            if (passes(&t->excluded[i], value, steps)) {
-                return false;
-            }
-        }
-        return true;
+        break; /* passes_any() takes it apart */
     }
     UNREACHABLE();
 }
 
-/* Returns true if a scalar at `path` below `node` passes one of the key's tests, or after STEPS_MAX steps. Sets *exists if there is
- * such a scalar. */
+static bool pauses(struct run *r, int32_t test, int32_t excluded)
+{
+    if (r->steps < r->pause_at) {
+        return false;
+    }
+    r->progress->steps = r->steps;
+    r->progress->key = r->key;
+    r->progress->scalar = r->scalar;
+    r->progress->test = test;
+    r->progress->excluded = excluded;
+    r->is_paused = true;
+    return true;
+}
+
+/* Returns true if the scalar passes one of the key's tests, or at a pause. */
+static bool passes_any(const struct sns_condition *key, const struct json_node *node, struct run *r)
+{
+    struct scalar value = {node, 0};
+    int32_t i = 0, k = 0;
+
+    if (node->kind == JSON_KIND_NUMBER) {
+        value.millionths = sns_millionths(json_tree_to_double(node));
+        r->pause_at -= NUMBER_WORK + (int64_t)(node->text.len / BYTES_PER_STEP);
+    }
+    if (r->is_resuming) {
+        r->is_resuming = false;
+        r->steps = r->progress->steps;
+        r->pause_at = r->steps + r->work;
+        i = r->progress->test;
+        k = r->progress->excluded;
+    }
+    for (; i < key->count; i++, k = 0) {
+        const struct sns_test *t = &key->tests[i];
+        bool is_excluded = false;
+
+        for (; t->op == SNS_ANYTHING_BUT && k < t->excluded_count && !is_excluded; k++) {
+            if (pauses(r, i, k)) {
+                return true;
+            }
+            r->steps += k == 0 ? steps_of(t, node) : 0;
+            is_excluded = passes(&t->excluded[k], &value, &r->steps);
+        }
+        if (t->op == SNS_ANYTHING_BUT ? !is_excluded
+                                      : pauses(r, i, 0) || passes(t, &value, &r->steps)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if a scalar at `path` below `node` passes one of the key's tests, at a pause, or after STEPS_MAX steps. Sets *exists if
+ * there is such a scalar. */
 static bool search(const struct sns_condition *key, const struct json_node *node, struct bytes path,
-                   bool *exists, int64_t *steps)
+                   bool *exists, struct run *r)
 {
     bool found = false;
 
-    *steps += node->kind == JSON_KIND_OBJECT ? node->count + 1 : 1;
-    if (*steps > STEPS_MAX) {
+    r->steps += node->kind == JSON_KIND_OBJECT ? node->count + 1 : 1;
+    if (r->steps > STEPS_MAX) {
         return true;
     }
     if (node->kind == JSON_KIND_ARRAY) {
         for (int32_t i = 0; i < node->count && !found; i++) {
-            found = search(key, &node->items[i], path, exists, steps);
+            found = search(key, &node->items[i], path, exists, r);
         }
     } else if (node->kind == JSON_KIND_OBJECT) {
         for (int32_t i = 0; i < node->count && path.len > 0 && !found; i++) {
             const struct json_member *m = &node->members[i];
 
-            found =
-                bytes_starts_with(path, m->name) &&
-                (path.len == m->name.len || path.at[m->name.len] == '.') &&
-                search(key, &m->value, bytes_slice(path, m->name.len + 1, path.len), exists, steps);
+            found = bytes_starts_with(path, m->name) &&
+                    (path.len == m->name.len || path.at[m->name.len] == '.') &&
+                    search(key, &m->value, bytes_slice(path, m->name.len + 1, path.len), exists, r);
         }
     } else if (path.len == 0) {
-        const struct scalar value = {
-            node, node->kind == JSON_KIND_NUMBER ? sns_millionths(json_tree_to_double(node)) : 0};
-
         *exists = true;
-        for (int32_t i = 0; i < key->count && !found; i++) {
-            found = passes(&key->tests[i], &value, steps);
-        }
+        found = (!r->is_resuming || r->scalar == r->progress->scalar) && passes_any(key, node, r);
+        r->scalar++;
     }
     return found;
 }
 
-static bool holds(const struct sns_condition *c, const struct json_node *document, int64_t *steps)
+/* The result means nothing after a pause. */
+static bool holds(const struct sns_condition *c, const struct json_node *document, struct run *r)
 {
     if (c->kind != SNS_KEY) {
-        for (int32_t i = 0; i < c->count; i++) {
-            if (holds(&c->parts[i], document, steps) == (c->kind == SNS_ANY_OF)) {
+        for (int32_t i = 0; i < c->count && !r->is_paused; i++) {
+            if (holds(&c->parts[i], document, r) == (c->kind == SNS_ANY_OF)) {
                 return c->kind == SNS_ANY_OF;
             }
         }
         return c->kind == SNS_ALL_OF;
     }
+    ASSERT(r->key < SNS_FILTER_TESTS_MAX); /* every key has a test */
+    uint8_t *held = &r->progress->held[r->key / 8];
+    const uint8_t bit = (uint8_t)(1U << (r->key % 8));
+
+    if (r->key < r->progress->key) {
+        r->key++;
+        return (*held & bit) != 0;
+    }
     bool exists = false;
-    bool found = search(c, document, c->path, &exists, steps);
+    bool found = search(c, document, c->path, &exists, r);
 
     for (int32_t i = 0; i < c->count && !exists && !found; i++) {
         found = c->tests[i].op == SNS_EXISTS && !c->tests[i].is_true;
     }
+    if (found && !r->is_paused) {
+        *held |= bit;
+    }
+    r->key++;
+    r->scalar = 0;
     return found;
 }
 
@@ -257,7 +321,14 @@ static enum err parse_scope(struct sns_document *d, enum sns_filter_scope scope)
 enum err sns_filter_apply(const struct sns_filter *filter, struct sns_document *document,
                           enum sns_verdict *out)
 {
-    int64_t steps = 0;
+    return sns_filter_continue(filter, document, &(struct sns_progress){0}, INT64_MAX, out);
+}
+
+enum err sns_filter_continue(const struct sns_filter *filter, struct sns_document *document,
+                             struct sns_progress *progress, int64_t work, enum sns_verdict *out)
+{
+    struct run r = {
+        .progress = progress, .work = work, .pause_at = work, .is_resuming = progress->steps > 0};
 
     *out = SNS_MATCH;
     if (filter->root.count == 0) {
@@ -268,10 +339,10 @@ enum err sns_filter_apply(const struct sns_filter *filter, struct sns_document *
 
     if (root == NULL || root->kind != JSON_KIND_OBJECT) {
         *out = SNS_UNPARSED;
-    } else if (!holds(&filter->root, root, &steps)) {
+    } else if (!holds(&filter->root, root, &r)) {
         *out = SNS_NO_MATCH;
-    } else if (steps > STEPS_MAX) {
+    } else if (r.steps > STEPS_MAX) {
         *out = SNS_UNDECIDED;
     }
-    return OK;
+    return r.is_paused ? ERR_AGAIN : OK;
 }

@@ -54,7 +54,8 @@ enum err subscription_policy_load(struct subscription_policy *policy, struct cor
 
 void subscription_policy_trim(struct subscription_policy *policy, const struct core *c)
 {
-    if (policy->is_large && memory_excess(&c->memory[MEMORY_QUEUES], MEMORY_PERCENT) > 0) {
+    if (policy->is_large && policy->costly.state != COSTLY_PAUSED &&
+        memory_excess(&c->memory[MEMORY_QUEUES], MEMORY_PERCENT) > 0) {
         subscription_policy_forget(policy);
     }
 }
