@@ -1,13 +1,15 @@
 /* broker/handlers/delete_records.c: DeleteRecords: advances the log start offset of partitions.
  *
  * Internal topics are refused, except the share state topic, where this discards corrupt queue state (broker/maps/durable_map_discard.h).
- * The request's timeout is ignored: the handler waits only for disk writes, at worst until a leader without a quorum steps down.
+ * The request's timeout limits the wait for a queue's index. Disk writes are awaited, at worst until a leader without a quorum steps down.
  */
 #include "schema/delete_records.h"
 #include "broker/handlers/handler.h"
 #include "broker/image/internal_topics.h"
 #include "broker/partition/trim.h"
 #include "schema/dispatch.h"
+
+enum { DEFAULT_TIMEOUT_MS = 30 * 1000 }; /* for a request without a positive timeout */
 
 struct deletion {
     struct trim trim;
@@ -22,7 +24,7 @@ static void done(struct trim *t)
     d->out->low_watermark = t->log_start;
 }
 
-static void delete_one(struct request *rq, const struct image_topic *topic,
+static void delete_one(struct request *rq, const struct image_topic *topic, int32_t timeout_ms,
                        const struct delete_records_request_partition *in,
                        struct delete_records_response_partition *out)
 {
@@ -42,6 +44,8 @@ static void delete_one(struct request *rq, const struct image_topic *topic,
         *d = (struct deletion){
             .trim = {.op = {.topic_id = topic->id, .partition = in->partition_index},
                      .offset = in->offset,
+                     .timeout_us =
+                         (uint64_t)(timeout_ms > 0 ? timeout_ms : DEFAULT_TIMEOUT_MS) * US_PER_MS,
                      .done = done},
             .out = out};
         trim_submit(rq, &d->trim);
@@ -65,7 +69,8 @@ void handle_delete_records(struct request *rq, const struct delete_records_reque
             to->partitions.at[j].low_watermark = -1;
             to->partitions.at[j].error_code = error;
             if (topic != NULL) {
-                delete_one(rq, topic, &from->partitions.at[j], &to->partitions.at[j]);
+                delete_one(rq, topic, in->timeout_ms, &from->partitions.at[j],
+                           &to->partitions.at[j]);
             }
         }
     }

@@ -24,6 +24,7 @@ static void trim_finish(struct trim *t, enum kafka_error error)
     t->error = error;
     t->log_start = error == KAFKA_NONE ? t->log_start : -1;
     if (t->op.at != NULL) {
+        timer_wheel_cancel(&t->op.at->core->timers, &t->timer);
         tail_watches_publish(t->op.at);
     }
     partition_op_finish(&t->op);
@@ -72,6 +73,18 @@ static bool must_wait(struct partition *p, const struct trim *t)
            (o != NULL && !o->hooks->remote_trim(o, t->log_start));
 }
 
+/* An observer may keep the records for as long as a transaction is open. A trim that ends here has deleted nothing. */
+static void timed_out(struct timer *timer)
+{
+    struct trim *t = CONTAINER_OF(timer, struct trim, timer);
+    struct partition *p = t->op.at;
+
+    if (t->waits && observers_deletable_end(p, t->log_start) < t->log_start) {
+        list_remove(&p->trims_waiting, &t->link);
+        trim_finish(t, KAFKA_REQUEST_TIMED_OUT);
+    }
+}
+
 static void trim_at_owner(struct partition_op *op, struct partition *p)
 {
     struct trim *t = CONTAINER_OF(op, struct trim, op);
@@ -89,6 +102,10 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         return;
     }
     t->waits = must_wait(p, t);
+    if (t->waits) {
+        t->timer.fire = timed_out;
+        core_timer(p->core, &t->timer, t->timeout_us);
+    }
     if (t->waits || trim_locally(p, t)) {
         list_add_last(&p->trims_waiting, &t->link);
     }

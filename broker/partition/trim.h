@@ -15,6 +15,7 @@ struct trim {
     struct partition_op op; /* the caller sets topic_id and partition */
     struct request *rq;
     int64_t offset;               /* the first offset to keep, or TRIM_TO_HIGH_WATERMARK */
+    uint64_t timeout_us;          /* limits the wait for observers that keep the records */
     void (*done)(struct trim *t); /* on the request's core */
 
     enum kafka_error error;
@@ -22,8 +23,9 @@ struct trim {
 
     /* Private to trim.c. */
     struct list_link link; /* in partition->trims_waiting */
-    bool waits;            /* an observer is not ready for the local start to move */
-    uint64_t mark;         /* from replica_start_set(), for replica_start_holds() */
+    struct timer timer;
+    bool waits;    /* an observer is not ready for the local start to move */
+    uint64_t mark; /* from replica_start_set(), for replica_start_holds() */
 };
 
 void trim_submit(struct request *rq, struct trim *t);

@@ -4,7 +4,7 @@ import os
 import tempfile
 from pathlib import Path
 
-from ask import Client, patiently
+from ask import Client, accept, patiently
 from cli import REFUSED, attempt, retry, weir
 from cluster import Cluster
 from id_floods import PARTITIONS, write_transactions
@@ -112,7 +112,56 @@ def a_transaction_that_can_never_fit_fails_at_once(node):
     assert work(node, "short", 1) == ["retry"]
 
 
-def a_commit_that_the_disk_loses_hides_no_retry():
+def the_same_holds_for_a_read_committed_group(node):
+    weir(node.at, "share", "create", "strict", "strict", "--dlq", "none", "--max-jobs", "3", "-c", "share.isolation.level=read_committed")
+    weir(node.at, "topic", "alter", "strict", "-c", "message.timestamp.type=LogAppendTime")
+    weir(node.at, "produce", "strict", "first")
+    with Client(node.at) as client:
+        large = Producer(client, "strict", 600000)
+        send(large, "strict", b"aborted", b"1")
+        for _ in range(3):
+            repeat(large.write, "strict", 0, b"does not count", [(b"weir-delay-ms", b"3600000")])
+        send(large, "strict", b"aborted", b"2")
+        assert refused(large.write, "strict", 0, b"waits for a worker") == "NOT_ENOUGH_REPLICAS"
+        assert work(node, "strict", 1) == ["first"]
+        send(large, "strict", b"aborted", b"3")
+        until(lambda: refused(large.write, "strict", 0, b"never fits") == "POLICY_VIOLATION", "the final refusal")
+        repeat(large.end, False)
+
+
+def a_trim_behind_an_open_transaction_times_out(node):
+    create(node, "held")
+    with Client(node.at) as client:
+        shop = Producer(client, "held", 600000)
+        send(shop, "held", b"kept", b"1")
+        answer = client.call("delete_records", 2, timeout_ms=100, topics=[{"name": "held", "partitions": [{"offset": 1}]}])
+        assert refused(accept, answer["topics"][0]["partitions"][0], "the trim") == "REQUEST_TIMED_OUT"
+        repeat(shop.end, True)
+    expect(node, "held", "kept")
+
+
+def turning_the_setting_on_keeps_the_ids_of_trimmed_records(node):
+    create(node, "cut")
+    with Client(node.at) as client:
+        shop = Producer(client, "cut", 600000)
+        send(shop, "cut", b"trimmed", b"1")
+        repeat(shop.end, True)
+        assert work(node, "cut", 1) == ["trimmed"]
+        weir(node.at, "topic", "alter", "cut", "-c", f"{SETTING}=false")
+        send(shop, "cut", b"open", b"2")
+        weir(node.at, "produce", "cut", "last")
+        assert work(node, "cut", 2) == ["open", "last"]
+        client.trim("cut", 0, 3)
+    weir(node.at, "topic", "alter", "cut", "-c", f"{SETTING}=true")
+    node.kill9()
+    node.start()
+    with Client(node.at) as shop.client:
+        repeat(shop.end, False)
+    retry(node.at, "produce", "cut", "repeat", "--id", "1")
+    expect(node, "cut")
+
+
+def a_commit_that_the_disk_loses_hides_no_retry(stays_on=True, damages_outcomes=False):
     with small_node(SHIPPED) as node:
         create(node, "jobs")
         weir(node.at, "produce", "jobs", "-H", "weir-id=0", stdin="first\n" * (BLOCK_RECORDS - 1))
@@ -121,7 +170,10 @@ def a_commit_that_the_disk_loses_hides_no_retry():
             send(shop, "jobs", b"undone", b"1")
             repeat(shop.end, True)
         folder = until(lambda: list(Path(node.data).rglob("*.lanes")), "a block of the index")[0].parent
+        weir(node.at, "topic", "alter", "jobs", "-c", f"{SETTING}={str(stays_on).lower()}")
         node.stop()
+        if damages_outcomes:
+            (folder / "outcomes").write_bytes(bytes(12))
         segment = max(folder.glob("*.log"))
         os.truncate(segment, segment.read_bytes().rindex(BLOCK_RECORDS.to_bytes(8, "big")))
         (folder / "checkpoint").unlink()
@@ -136,8 +188,16 @@ def a_commit_that_the_disk_loses_hides_no_retry():
         node.start()
         with Client(node.at) as client:
             until(lambda: attempt(node.at, *abort) and stable_end(client, "jobs", 0) > BLOCK_RECORDS, "the abort")
+        earlier = ["first"] if stays_on else ["first", "undone"]  # the group reads uncommitted records
+        assert work(node, "jobs", len(earlier)) == earlier
+        retry(node.at, "topic", "alter", "jobs", "-c", f"{SETTING}=true")
         retry(node.at, "produce", "jobs", "retry", "--id", "1")
-        expect(node, "jobs", "first", "retry")
+        expect(node, "jobs", "retry")
+
+
+def nor_does_it_while_the_setting_is_off():
+    for damages_outcomes in False, True:
+        a_commit_that_the_disk_loses_hides_no_retry(False, damages_outcomes)
 
 
 def an_unreadable_list_of_aborts_stops_the_index_and_trims():
@@ -214,7 +274,11 @@ with small_node(SHIPPED) as broker:
     tests.test(turning_the_setting_off_ends_the_wait, broker)
     tests.test(a_queue_without_a_window_does_not_wait, broker)
     tests.test(a_transaction_that_can_never_fit_fails_at_once, broker)
+    tests.test(the_same_holds_for_a_read_committed_group, broker)
+    tests.test(a_trim_behind_an_open_transaction_times_out, broker)
+    tests.test(turning_the_setting_on_keeps_the_ids_of_trimmed_records, broker)
 tests.test(a_commit_that_the_disk_loses_hides_no_retry)
+tests.test(nor_does_it_while_the_setting_is_off)
 tests.test(an_unreadable_list_of_aborts_stops_the_index_and_trims)
 tests.test(a_commit_that_a_failover_undoes_hides_no_retry)
 tests.test(a_reversed_mirror_delivers_without_new_records)

@@ -11,6 +11,7 @@
 #include "broker/queues/bands/band_peer.h"
 #include "broker/queues/bands/band_store.h"
 #include "storage/plog_raft.h"
+#include "storage/producers/transactions.h"
 
 enum {
     PATIENCE_US =
@@ -273,6 +274,11 @@ static void take_block(struct band_index *x)
         return;
     }
     band_index_skip_to(x, c->block.summary.first);
+    if (image_allows(p->core->image, FEATURE_LEVEL_8)) { /* the source may have used outcomes */
+        x->outcomes.unsaved_used_end =
+            MIN(c->block.summary.end,
+                transactions_stable_end(partition_transactions(p), plog_durable_end(p->log)));
+    }
     const enum err e = band_table_adopt(&x->table, &c->block, &rules);
 
     drop_block(c);

@@ -4,12 +4,15 @@
  */
 #include "broker/queues/bands/band_files.h"
 
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "broker/queues/bands/band_room.h"
+#include "protocol/wire.h"
 
 #include <stdio.h>
 
-#define SUFFIX ".lanes"
+#define SUFFIX   ".lanes"
+#define OUTCOMES "outcomes"
 
 enum { NAMES_BYTES_MAX = 64 << 20, NAME_DIGITS = 20 };
 
@@ -147,14 +150,76 @@ enum err band_files_look_up(struct env *env, const char *dir, struct band_lookup
     return OK;
 }
 
+/* ---- the used end: 8 bytes and their CRC-32C, big-endian ---- */
+
+enum { END_BYTES = 8, OUTCOMES_BYTES = END_BYTES + 4 };
+
+enum err band_files_write_used_end(struct env *env, const char *dir, int64_t end)
+{
+    uint8_t bytes[OUTCOMES_BYTES];
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    wire_store_u64(bytes, (uint64_t)end);
+    wire_store_u32(bytes + END_BYTES, crc32c(0, (struct bytes){bytes, END_BYTES}));
+    (void)snprintf(path, sizeof(path), "%.900s/" OUTCOMES, dir);
+    TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
+    enum err e = env_write(env, file, &(struct env_slice){bytes, sizeof(bytes)}, 1, 0);
+    e = e == OK ? env_sync(env, file) : e;
+    (void)env_close(env, file);
+    return e == OK ? env_sync_dir(env, dir) : e;
+}
+
+static bool is_listed(const struct buf *names, const char *name)
+{
+    for (size_t at = 0; at < names->len; at += strlen((const char *)names->at + at) + 1) {
+        if (strcmp((const char *)names->at + at, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* If the file is damaged, any block may rely on any transaction. */
+static enum err read_used_end(struct env *env, const char *dir, int64_t *end)
+{
+    uint8_t bytes[OUTCOMES_BYTES];
+    char path[ENV_PATH_BYTES];
+    size_t got = 0;
+    int file;
+
+    (void)snprintf(path, sizeof(path), "%.900s/" OUTCOMES, dir);
+    TRY(env_open(env, path, ENV_OPEN_READ, &file));
+    const enum err e = env_read(env, file, bytes, sizeof(bytes), 0, &got);
+    const bool is_valid =
+        e == OK && got == sizeof(bytes) &&
+        wire_load_u32(bytes + END_BYTES) == crc32c(0, (struct bytes){bytes, END_BYTES});
+
+    (void)env_close(env, file);
+    *end = is_valid ? (int64_t)wire_load_u64(bytes) : INT64_MAX;
+    return e == ERR_IO ? OK : e;
+}
+
 /* ---- loading ---- */
+
+static int64_t loaded_end(const struct band_files *files)
+{
+    const struct band_block *blocks = (const struct band_block *)(const void *)files->blocks.at;
+    const size_t count = files->blocks.len / sizeof(*blocks);
+
+    return count == 0 ? INT64_MIN : blocks[count - 1].summary.end;
+}
+
+/* After a power failure, removed blocks could seem to fit the log again. */
+static bool syncs_removals(const struct band_files *files)
+{
+    return files->rules.window_ms > 0 || !files->allows_abort;
+}
 
 /* Blocks may be missing below the log start, because a copy leaves out those without ids. */
 static bool fits(const struct band_files *files, const struct band_summary *s)
 {
-    const struct band_block *blocks = (const struct band_block *)(const void *)files->blocks.at;
-    size_t count = files->blocks.len / sizeof(*blocks);
-    const int64_t previous_end = count == 0 ? INT64_MIN : blocks[count - 1].summary.end;
+    const int64_t previous_end = loaded_end(files);
 
     return s->end <= files->log_end &&
            (s->after == previous_end || (s->after > previous_end && s->after <= files->log_start));
@@ -212,7 +277,7 @@ static enum err load_file(struct env *env, const char *dir, int64_t name, struct
     if (e == ERR_CORRUPT || e == ERR_IO) {
         *damaged = true;
         e = env_truncate(env, file, place.position);
-        e = e == OK && files->rules.window_ms > 0 ? env_sync(env, file) : e;
+        e = e == OK && syncs_removals(files) ? env_sync(env, file) : e;
     }
     (void)env_close(env, file);
     return e == OK && place.position == 0 ? remove_file(env, dir, name) : e;
@@ -254,13 +319,24 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
     struct buf names;
     size_t at = 0;
     bool damaged = false;
+    int64_t used_end = 0;
     enum err e = list_files(env, dir, &names);
 
+    e = e == OK && is_listed(&names, OUTCOMES) ? read_used_end(env, dir, &used_end) : e;
+    files->allows_abort = e == OK && used_end <= files->first_open;
+    if (!files->allows_abort) {
+        files->log_end = MIN(files->log_end, MAX(files->first_open, files->log_start));
+    }
     for (int64_t file; e == OK && (file = next_file(&names, &at)) >= 0;) {
         e = damaged ? remove_file(env, dir, file) : load_file(env, dir, file, files, &damaged);
     }
     buf_deinit(&names);
-    /* After a power failure, removed blocks could seem to fit the log again. */
-    e = e == OK && damaged && files->rules.window_ms > 0 ? env_sync_dir(env, dir) : e;
-    return e == OK ? load_ids(env, dir, files) : e;
+    TRY(e == OK && damaged && syncs_removals(files) ? env_sync_dir(env, dir) : e);
+    files->allows_abort = true;
+
+    const int64_t needed_end = MIN(MAX(loaded_end(files), 0), files->first_open);
+
+    /* A full disk must not stop delivery. */
+    e = used_end > needed_end ? band_files_write_used_end(env, dir, needed_end) : OK;
+    return e == OK || e == ERR_NOSPACE ? load_ids(env, dir, files) : e;
 }

@@ -3,6 +3,9 @@
  * A file is a sequence of blocks (broker/queues/bands/band_block.h). Crash damage is detected by a checksum or by a gap
  * in the offsets, and is rebuilt from the log. Only the ids of deleted records cannot be rebuilt, so a queue with de-duplication
  * syncs its blocks. All functions block.
+ *
+ * The file `outcomes` has the *used end*: the blocks rely on the outcome of no transaction that begins at or after this offset, and all
+ * earlier transactions had ended. If one of those is open again, the log has lost its marker. Without the file, the used end is 0.
  */
 #pragma once
 
@@ -13,6 +16,8 @@
 /* The index of the records from `log_start` to `log_end`, as loaded from the files. */
 struct band_files {
     int64_t log_start, log_end;
+    int64_t first_open; /* where the oldest open transaction begins, or INT64_MAX */
+    bool allows_abort; /* set, also by a failed load, once no block relies on an open transaction */
     struct band_id_rules rules;
     struct buf blocks; /* array of struct band_block, without gaps from `log_start` on */
     struct band_saved_ids saved_ids;
@@ -20,13 +25,15 @@ struct band_files {
     struct memory_account account;
 };
 
-/* Loads files->blocks and files->ids. Loading stops at the first block that is damaged, missing or past the end of the log, and the
- * rest of the index is removed from disk. */
+/* Loads files->blocks and files->ids. Loading stops at the first block that is damaged, missing, past the end of the log or
+ * dependent on a lost marker, and the rest of the index is removed from disk. */
 enum err band_files_load(struct env *env, const char *dir, struct band_files *files);
 /* Writes an encoded block at `place`. Returns ERR_NOT_FOUND if the directory does not exist yet. May also return ERR_NOSPACE or
  * ERR_IO. */
 enum err band_files_write(struct env *env, const char *dir, struct band_place place,
                           struct bytes block, bool syncs);
+/* Stores the used end durably. Call before writing a block that needs it. Fails as band_files_write() does. */
+enum err band_files_write_used_end(struct env *env, const char *dir, int64_t end);
 /* Reads the block at `place`. Returns ERR_CORRUPT if the block is damaged or its file is missing. May also return ERR_NOMEM, ERR_LIMIT
  * or ERR_IO. */
 enum err band_files_read(struct env *env, const char *dir, struct band_place place,

@@ -153,6 +153,9 @@ static enum err add_batches(struct band_index *x, struct bytes rest)
                 band_table_seal(t);
             }
         }
+        if (t->aborted != NULL && batch_is_transactional(&b.header)) {
+            x->outcomes.unsaved_used_end = batch_next_offset(&b.header);
+        }
         TRY(band_table_add(t, &b, &rules, p->core->compression));
     }
     return OK;
@@ -580,12 +583,14 @@ static bool holds_removal(struct partition_observer *o, int32_t successor)
     return band_copy_awaits_successor(CONTAINER_OF(o, struct band_index, observer), successor);
 }
 
-/* If the log has lost a commit marker, the files may have that transaction's ids. A load removes them only while it is still open. */
+/* If the log has lost a commit marker, the files may have that transaction's ids, even if the setting is off by now.
+ * A load removes them only while it is still open. */
 static bool holds_abort(struct partition_observer *o)
 {
     const struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
 
-    return x->generation == 0 && band_outcomes_are_needed(x->partition) &&
+    return x->generation == 0 && !x->outcomes.allows_abort &&
+           image_allows(x->partition->core->image, FEATURE_LEVEL_8) &&
            transactions_oldest(partition_transactions(x->partition)) >= 0;
 }
 

@@ -86,12 +86,7 @@ void band_outcomes_drop(struct band_outcomes *o)
     o->has_lookup = false;
 }
 
-int64_t band_outcomes_loadable_end(const struct partition *p)
+int64_t band_outcomes_first_open(const struct partition *p)
 {
-    const int64_t end = plog_durable_end(p->log);
-
-    return band_outcomes_are_needed(p)
-               ? MIN(end, MAX(transactions_stable_end(partition_transactions(p), INT64_MAX),
-                              plog_start(p->log)))
-               : end;
+    return transactions_stable_end(partition_transactions(p), INT64_MAX);
 }

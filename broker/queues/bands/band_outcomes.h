@@ -13,7 +13,9 @@ struct band_index;
 struct band_outcomes {
     int64_t end; /* every transaction that begins below this offset has a durable marker */
     int64_t next_end,
-        next_needs; /* `end` becomes next_end when the log is durable up to next_needs */
+        next_needs;           /* `end` becomes next_end when the log is durable up to next_needs */
+    int64_t unsaved_used_end; /* the used end (band_files.h) to store with the next block, or 0 */
+    bool allows_abort;        /* from the last load */
     struct aborted_lookup lookup;
     struct buf aborted; /* the result of the lookup */
     bool has_lookup;
@@ -34,5 +36,5 @@ void band_outcomes_follow(struct band_index *x);
  * After ERR_AGAIN the index is woken. May return the errors of struct aborted_lookup. */
 enum err band_outcomes_list(struct band_index *x, int64_t *end);
 void band_outcomes_drop(struct band_outcomes *o);
-/* The offset at which stored blocks must end. Later blocks may depend on a marker that the log has lost. */
-int64_t band_outcomes_loadable_end(const struct partition *p);
+/* Where the oldest open transaction begins, which may be below the log start; INT64_MAX if there is none. */
+int64_t band_outcomes_first_open(const struct partition *p);

@@ -24,6 +24,7 @@ struct band_task {
     struct band_block block;  /* the result of a READ task */
     struct band_lookup lookup;
     struct band_place place;
+    int64_t used_end; /* for WRITE; 0 if it is stored already */
     bool syncs;
     bool is_moved; /* for LOAD; see mark_moved() */
     int64_t
@@ -139,6 +140,7 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
         TRY(t->files.rules.window_ms > 0 ? mark_moved(env, dir, &t->is_moved) : OK);
         return band_files_load(env, dir, &t->files);
     case TASK_WRITE:
+        TRY(t->used_end > 0 ? band_files_write_used_end(env, dir, t->used_end) : OK);
         return band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs);
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
@@ -191,6 +193,9 @@ static void written(struct band_index *x, const struct band_task *t)
 
     x->next = (struct band_place){.file = t->place.file, .position = end < FILE_BYTES ? end : 0};
     x->last_file = t->place.file;
+    if (x->outcomes.unsaved_used_end == t->used_end) {
+        x->outcomes.unsaved_used_end = 0;
+    }
     if (b == NULL) {
         return;
     }
@@ -260,6 +265,7 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
     }
     if (t->kind == TASK_LOAD) {
         ASSERT(x->state != BAND_INDEX_LOADED);
+        x->outcomes.allows_abort = t->files.allows_abort;
         x->state = e == OK || e == ERR_NOT_FOUND ? BAND_INDEX_UNLOADED : BAND_INDEX_LOAD_FAILED;
     }
     x->has_write_failed = t->kind == TASK_WRITE ? e != OK : x->has_write_failed;
@@ -322,7 +328,8 @@ static void load(struct band_index *x)
     struct plog *log = x->partition->log;
     struct band_task t = {.kind = TASK_LOAD,
                           .files = {.log_start = plog_start(log),
-                                    .log_end = band_outcomes_loadable_end(x->partition),
+                                    .log_end = plog_durable_end(log),
+                                    .first_open = band_outcomes_first_open(x->partition),
                                     .rules = band_index_id_rules(x->partition)}};
 
     t.is_moved = t.files.rules.window_ms > 0 &&
@@ -356,6 +363,7 @@ static void write_next(struct band_index *x)
         return;
     }
     t.place.file = t.place.position == 0 ? b->summary.first : t.place.file;
+    t.used_end = x->outcomes.unsaved_used_end;
     t.syncs = x->partition->settings.queue.dedup_ms > 0;
     t.place.bytes = (uint32_t)t.bytes.len;
     x->file_task = task_start(x, t);

@@ -7,6 +7,7 @@
 
 #include "broker/image/sqs_catalog.h"
 #include "broker/partition/mirror_access.h"
+#include "broker/queues/bands/band_index.h"
 #include "broker/queues/bands/band_outcomes.h"
 #include "broker/queues/limits/depth_scan.h"
 #include "broker/queues/limits/oldest_jobs.h"
@@ -156,16 +157,38 @@ const char *depth_limit_refusal(struct share_leader *l)
     return NULL;
 }
 
+/* A lower bound on the records that count towards the group's limit until the transaction that begins at this offset has ended. */
+static int64_t held_from(struct share_partition *sp, int64_t first_offset)
+{
+    const struct partition *p = sp->partition;
+    const struct band_index *index = band_index_find(p);
+    uint64_t generation;
+    const struct band_table *table = index == NULL ? NULL : band_index_table(index, &generation);
+
+    if (band_outcomes_are_needed(p)) {
+        return plog_end(p->log) - first_offset;
+    }
+    if (!sp->settings.read_committed || sp->bands == NULL ||
+        (table == NULL && p->settings.queue.enabled)) {
+        return 0;
+    }
+    /* A record that is not indexed yet may turn out to be delayed, and then does not count. */
+    const int64_t end = table == NULL ? plog_end(p->log) : table->end;
+
+    return bands_backlog(sp->bands, end).ready_min -
+           bands_backlog(sp->bands, first_offset).ready_max;
+}
+
 const char *depth_limit_final_refusal(struct share_leader *l, int64_t first_offset)
 {
     const struct partition *p = l->partition;
 
-    if (l->phase != SHARE_LEADER_ACTIVE || !has_limit(p) || !band_outcomes_are_needed(p)) {
+    if (l->phase != SHARE_LEADER_ACTIVE || !has_limit(p)) {
         return NULL;
     }
     share_for_each_group(l, sp)
     {
-        if (refuses(sp, plog_end(p->log) - first_offset)) {
+        if (refuses(sp, INT64_MAX) && refuses(sp, held_from(sp, first_offset))) {
             return "The records since the start of this transaction have reached "
                    "weir.queue.depth.max or weir.queue.depth.max.bytes, and workers cannot take "
                    "them while it is open. Abort it, and use smaller transactions or raise the "
