@@ -9,14 +9,20 @@
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/partition/maintenance.h"
-#include "broker/peers/peers.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/state_topic_survey.h"
 #include "storage/retention.h"
 #include "storage/several_disks.h"
 #include "storage/store.h"
 
-enum { SYNC_US = 3 * US_PER_S };
+enum { SYNC_US = 3 * US_PER_S, SURVEY_VALID_US = 30 * US_PER_S };
+
+/* The records below `end` had expired at `time_us`. */
+struct expired_range {
+    int64_t end;
+    uint64_t time_us;
+};
 
 struct retention_guard {
     struct partition_observer observer;
@@ -33,8 +39,7 @@ struct retention_guard {
     /* Used while this node's metadata has no state topic. */
     struct metadata_sync sync;
     bool is_syncing, is_synced;
-    bool was_connected; /* when the sync began */
-    int64_t sync_end;   /* of the records that had expired then */
+    struct expired_range at_sync, at_failed_sync; /* when each began */
 };
 
 static bool has_share_state(const struct image *image)
@@ -132,29 +137,18 @@ static int64_t limit_of_serving_leader(struct retention_guard *guard, int64_t ex
     return guard->is_confirmed ? guard->expired_end : 0;
 }
 
-static bool reaches_another_node(const struct core *c)
-{
-    int32_t nodes[PEER_NODE_COUNT_MAX];
-    const uint32_t count = peers_known(c, nodes);
-
-    for (uint32_t i = 0; i < count; i++) {
-        if (nodes[i] != c->node->broker_id && peers_is_alive(c, nodes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A full disk may itself be why a connected node gets no metadata, so that node does not wait for it. */
+/* A full disk may itself be why a node gets no metadata, so that node asks the others. A later retention check uses the result. */
 static void synced(struct metadata_sync *sync, enum err e)
 {
     struct retention_guard *guard = CONTAINER_OF(sync, struct retention_guard, sync);
     struct partition *p = guard->partition;
 
-    if (e == OK || (e == ERR_AGAIN && store_is_full(plog_store(p->log)) && guard->was_connected &&
-                    reaches_another_node(p->core))) {
+    if (e == OK) {
         guard->is_synced = true;
         maintenance_retain(p);
+    } else if (e == ERR_AGAIN && store_is_full(plog_store(p->log))) {
+        guard->at_failed_sync = guard->at_sync;
+        state_topic_survey_start(p->core);
     }
     guard->is_syncing = guard->is_synced = false;
 }
@@ -170,15 +164,21 @@ static int64_t limit_without_share_state(struct retention_guard *guard)
         return INT64_MAX;
     }
     if (!guard->is_syncing && !p->deleted && !p->core->stopping) {
-        guard->sync_end = plog_retained_from(p->log, &by_time, INT64_MAX);
-        if (guard->sync_end > plog_start(p->log)) {
+        guard->at_sync = (struct expired_range){plog_retained_from(p->log, &by_time, INT64_MAX),
+                                                p->core->now_us};
+        if (guard->at_sync.end > plog_start(p->log)) {
             guard->is_syncing = true;
-            guard->was_connected = reaches_another_node(p->core);
             guard->sync.done = synced;
             metadata_sync_start(p->core, &guard->sync, SYNC_US);
         }
     }
-    return guard->is_synced ? guard->sync_end : 0;
+    if (guard->is_synced) {
+        return guard->at_sync.end;
+    }
+    const struct expired_range *failed = &guard->at_failed_sync;
+    const bool is_recent = p->core->now_us < failed->time_us + SURVEY_VALID_US;
+
+    return is_recent && state_topic_was_unused_at(p->core, failed->time_us) ? failed->end : 0;
 }
 
 /* Starts to load the groups if necessary. A queue's share_leader holds retention back by itself. */
@@ -280,11 +280,10 @@ static const struct partition_hooks hooks = {.role_changed = role_changed,
 
 void retention_guard_attach(struct partition *p)
 {
-    struct retention_guard *guard = !p->deleted && needs_guard(p) &&
-
-                                            partition_observer(p, &hooks) == NULL
-                                        ? mem_zalloc(1, sizeof(*guard))
-                                        : NULL;
+    struct retention_guard *guard =
+        !p->deleted && needs_guard(p) && partition_observer(p, &hooks) == NULL
+            ? mem_zalloc(1, sizeof(*guard))
+            : NULL;
 
     if (guard != NULL) {
         guard->partition = p;
@@ -325,6 +324,7 @@ void retention_guard_catch_up(struct partition *p)
 
 void retention_guards_release(struct core *c)
 {
+    state_topic_survey_close(c);
     map_for_each(&c->partitions.by_key, link)
     {
         struct partition_observer *o =

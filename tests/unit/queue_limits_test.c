@@ -3,6 +3,7 @@
 #include "broker/image/internal_topics.h"
 #include "schema/offset_commit.h"
 #include "storage/store.h"
+#include "tests/sim/share_replicas.h"
 #include "tests/sim/share_requests.h"
 
 #define QUEUE    "weir.queue", "true"
@@ -13,14 +14,6 @@
 
 #define PRODUCE(...) stage_produce(&t, (struct stage_batch){__VA_ARGS__})
 #define SEND(...)    stage_send(&t, stage_build(&t, (struct stage_batch){__VA_ARGS__})).error_code
-
-static struct partition *replica_on(struct trio *t, int node)
-{
-    const struct uuid *id = &stage_topic(t, JOBS)->id;
-    const struct node *n = t->at[node].node;
-
-    return partition_find(node_core(n, core_of_partition(n, id, 0)), id, 0);
-}
 
 static int64_t settled_start(struct trio *t)
 {
@@ -282,41 +275,6 @@ TEST(queue_limits_retention_cures_full_disks_once_nodes_reconnect)
     for (int i = 0; i < t.count; i++) {
         CHECK(plog_start(replica_on(&t, i)->log) > 0);
     }
-    trio_free(&t);
-}
-
-/* Produces until the node is full and lags by more than its reserve. */
-static void fill_disk_of(struct trio *t, int node)
-{
-    const struct bytes batch = stage_build(t, (struct stage_batch){.value_bytes = 500000});
-    struct sim_disk *disk = sim_node_disk(t->at[node].machine);
-
-    sim_disk_capacity_set(disk, sim_disk_used(disk) + (8 << 20));
-    for (int sent = 0; plog_end(replica_on(t, node)->log) + 20 > sent;) {
-        CHECK(sent < 400);
-        for (int i = 0; i < 20; i++, sent++) {
-            CHECK_EQ(stage_send(t, batch).error_code, KAFKA_NONE);
-        }
-        stage_run_ms(t, 4000);
-    }
-    CHECK(store_is_full(replica_on(t, node)->core->store));
-}
-
-TEST(queue_limits_retention_cures_a_full_disk_without_the_controller)
-{
-    struct trio t = {.count = 3, .arena = arena};
-
-    stage_start(&t, NULL, NULL);
-    const int controller = image_controller_id(trio_image(&t, 0)),
-              next = (controller + 1) % t.count;
-    const int full = next == stage_leader(&t) ? (next + 1) % t.count : next;
-
-    fill_disk_of(&t, full);
-    sim_net_cut_both(t.at[full].machine, t.at[controller].machine);
-    stage_run_ms(&t, 3000);
-    replica_on(&t, full)->settings.retention_ms = 1000; /* so that no leader deletes for it */
-    stage_run_ms(&t, 8000);
-    CHECK(plog_start(replica_on(&t, full)->log) > 0);
     trio_free(&t);
 }
 
