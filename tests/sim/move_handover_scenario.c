@@ -19,6 +19,7 @@ struct handover {
     const char *host, *queue, *dead;
     int queue_node; /* has a replica of `queue` */
     bool is_fifo, is_level_4;
+    int32_t hidden_count; /* by the last hide_all() */
 };
 
 static const struct json_node *call(struct handover *h, const char *action, const char *json)
@@ -187,11 +188,21 @@ static bool has_two_copies(void *handover)
 
 static bool hide_all(struct handover *h)
 {
-    return sqs_caller_try(
-               h->sqs, h->host, "ReceiveMessage",
-               estate_text(&h->e,
-                           "{'QueueUrl':'%s','VisibilityTimeout':300,'MaxNumberOfMessages':10}",
-                           h->dead)) != NULL;
+    const struct json_node *response = sqs_caller_try(
+        h->sqs, h->host, "ReceiveMessage",
+        estate_text(&h->e, "{'QueueUrl':'%s','VisibilityTimeout':300,'MaxNumberOfMessages':10}",
+                    h->dead));
+    const struct json_node *messages =
+        response == NULL ? NULL : json_tree_get(response, "Messages");
+
+    h->hidden_count = messages == NULL ? 0 : (int32_t)messages->count;
+    return response != NULL;
+}
+
+/* Below level 5, a FIFO queue's later tasks fail at the copied message, unless the resumed task removed it before it was hidden. */
+static bool later_tasks_fail(const struct handover *h)
+{
+    return h->is_fifo && h->is_level_4 && h->hidden_count >= LETTERS - 1;
 }
 
 /* Leaves the second message in both queues. The task resumes while a consumer hides its remaining messages. */
@@ -218,7 +229,7 @@ SCENARIO(move_handover_from_an_interrupted_task_to_a_redrive, SIM_FEW_SEEDS)
     estate_sleep(&h.e, HIDDEN_MS);
     SCENARIO_CHECK(redrive(&h) == 1, "the redrive is not refused");
     (void)start_task(&h);
-    end(&h, h.is_fifo && h.is_level_4 ? 2 : LETTERS); /* such a task fails at the copied message */
+    end(&h, later_tasks_fail(&h) ? 2 : LETTERS);
 }
 
 SCENARIO(move_handover_from_a_cancelled_task_to_a_redrive, SIM_FEW_SEEDS)
@@ -284,9 +295,9 @@ SCENARIO(move_handover_outlasts_the_list_of_tasks, SIM_FEW_SEEDS)
     estate_sleep(&h.e, HIDDEN_MS);
     SCENARIO_CHECK(redrive(&h) == 1, "the redrive is not refused");
     for (int i = 0; i <= MOVE_TASKS_KEPT; i++) {
-        run_task(&h, h.is_fifo ? "FAILED" : "COMPLETED");
+        run_task(&h, later_tasks_fail(&h) ? "FAILED" : "COMPLETED");
     }
-    end(&h, h.is_fifo ? 2 : LETTERS);
+    end(&h, later_tasks_fail(&h) ? 2 : LETTERS);
 }
 
 /* 0.2.0 completes a task although a copied message is hidden. Its copy in a standard queue has no id. */

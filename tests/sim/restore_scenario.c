@@ -344,6 +344,11 @@ SCENARIO(restore_after_the_loss_of_every_disk, SIM_WITH_NET_ERRORS | SIM_FEW_SEE
     struct stage *s = begin(run);
 
     act_with_faults(s, 8 * (uint64_t)SECOND_US);
+    /* A restore uses a snapshot of offsets only if the records before it were uploaded. */
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        WAIT(s, tiered_write(&s->model, i, 1));
+        WAIT(s, tiered_status(&s->model, i).end >= s->model.partitions[i].acked_end);
+    }
     back_up(s, FAR_OFFSET);
     lose_every_disk(s);
     WAIT(s, is_listed_as(s, "restorable"));
