@@ -84,3 +84,19 @@ enum err plog_task_start_writing(struct plog *l, struct plog_task *t)
 {
     return start(l, t, !l->dir_made && !plog_is_offline(l));
 }
+
+enum err plog_task_sync_names(struct env *env, const char *dir)
+{
+    enum { DIRECTORIES = 3 }; /* the log's, the topic's, and the one with all topics */
+    char path[ENV_PATH_BYTES];
+
+    TRY(bytes_to_cstr(bytes_of(dir), path, sizeof(path)));
+    for (int i = 0; i < DIRECTORIES; i++) {
+        char *slash = strrchr(path, '/');
+
+        ASSERT(slash != NULL);
+        TRY(env_sync_dir(env, path));
+        *slash = '\0';
+    }
+    return OK;
+}

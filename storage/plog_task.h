@@ -20,3 +20,6 @@ struct plog_task {
 enum err plog_task_start(struct plog *l, struct plog_task *t);
 /* Like plog_task_start(), but creates the directory first if it does not exist. */
 enum err plog_task_start_writing(struct plog *l, struct plog_task *t);
+/* For work(): makes the names of the files in `dir` durable. It also syncs the two parent directories, because storage does that only
+ * when the journal can no longer rebuild the log. */
+enum err plog_task_sync_names(struct env *env, const char *dir);

@@ -253,7 +253,7 @@ SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
 }
 
 /* Deletes the originals of some duplicates that no reader has passed yet. */
-static bool try_delete_originals(struct bands_stage *s, int leader)
+static enum kafka_error request_trim(struct bands_stage *s, int leader)
 {
     struct delete_records_request rq;
     struct delete_records_response rs;
@@ -266,8 +266,17 @@ static bool try_delete_originals(struct bands_stage *s, int leader)
     rq.topics.at[0].name = BYTES(BANDS_TOPIC);
     rq.topics.at[0].partitions = delete_records_request_partitions_new(s->cluster.run->arena, 1);
     rq.topics.at[0].partitions.at[0].offset = s->deleted_to;
-    SCENARIO_CHECK(script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs), "no response");
-    return rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE;
+    return script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs)
+               ? rs.topics.at[0].partitions.at[0].error_code
+               : KAFKA_NETWORK_EXCEPTION;
+}
+
+static bool try_delete_originals(struct bands_stage *s, int leader)
+{
+    const enum kafka_error error = request_trim(s, leader);
+
+    SCENARIO_CHECK(error != KAFKA_NETWORK_EXCEPTION, "no response");
+    return error == KAFKA_NONE;
 }
 
 static void delete_originals(struct bands_stage *s, int leader)
@@ -349,6 +358,69 @@ SCENARIO(bands_keep_the_ids_of_deleted_records_through_power_cuts_and_moves, SIM
     s.takes = true;
     (void)bands_stage_finish(&s);
     bands_stage_end(&s);
+}
+
+/* The power cut loses everything that was not synced, also the name of the log's directory. */
+static void cut_power_after_trim(struct bands_stage *s)
+{
+    struct sim_profile profile = *sim_profile_of(s->cluster.run->sim);
+
+    delete_originals(s, 0);
+    profile.survive_percent = profile.tear_percent = 0;
+    profile.names_apart = true;
+    sim_profile_set(s->cluster.run->sim, &profile);
+    cluster_stage_power_cut(&s->cluster, 0);
+    s->takes = true;
+    (void)bands_stage_finish(s);
+    bands_stage_end(s);
+}
+
+SCENARIO(bands_sync_the_directory_of_a_new_queue, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    bands_stage_begin(&s, DEDUP);
+    bands_stage_run_for(&s, run->seed % 4 * SECOND_US + SECOND_US / 2);
+    cut_power_after_trim(&s);
+}
+
+/* A load stops at the first damaged block, so the blocks with ids depend on the earlier ones. */
+SCENARIO(bands_sync_the_files_from_before_de_duplication_was_enabled, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    s.ids_from = INT64_MAX;
+    bands_stage_begin(&s, "weir.queue.dedup.ms", "0");
+    bands_stage_run_for(&s, 2ULL * SECOND_US);
+    script_set_topic_config(s.client, BANDS_TOPIC, DEDUP);
+    sim_run_for(run->sim, SECOND_US / 10);
+    s.ids_from = plog_end(bands_stage_partition(&s, 0)->log);
+    bands_stage_run_for(&s, 2ULL * SECOND_US);
+    cut_power_after_trim(&s);
+}
+
+SCENARIO(bands_sync_a_block_that_a_killed_process_wrote, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    bands_stage_begin(&s, DEDUP);
+    struct sim_node *machine = s.cluster.brokers[0].machine;
+
+    bands_stage_run_for(&s, SECOND_US / 2);
+    sim_run_for(run->sim, SECOND_US);
+    sim_disk_kill_in(sim_node_disk(machine), 1 + run->seed % 4);
+    (void)request_trim(&s, 0);
+    if (sim_node_up(machine)) { /* the trim had nothing to write */
+        sim_node_kill(machine);
+    }
+    cluster_stage_down(&s.cluster, 0);
+    (void)sim_node_restart(machine);
+    (void)cluster_stage_up(&s.cluster, 0);
+    sim_run_for(run->sim, SECOND_US);
+    cut_power_after_trim(&s);
 }
 
 static void corrupt_first_block(const struct bands_stage *s, int broker, const char *path)

@@ -58,8 +58,8 @@ int64_t bands_stage_due_ms(const struct bands_stage *s, int64_t offset)
 static bool is_duplicate(const struct bands_stage *s, int64_t offset)
 {
     return s->order != BANDS_PLAIN && offset / REPEAT_DISTANCE % 2 == 1 &&
-           mix_at(s, offset) == MIX_ALL && mix_at(s, offset - REPEAT_DISTANCE) == MIX_ALL &&
-           draw(s, offset, 4, 4) == 0;
+           offset - REPEAT_DISTANCE >= s->ids_from && mix_at(s, offset) == MIX_ALL &&
+           mix_at(s, offset - REPEAT_DISTANCE) == MIX_ALL && draw(s, offset, 4, 4) == 0;
 }
 
 int64_t bands_stage_last_duplicate(const struct bands_stage *s, int64_t end)

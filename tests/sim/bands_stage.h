@@ -60,6 +60,7 @@ struct bands_stage {
     struct script_client *client;
     struct sim_random *random;
     int64_t begin_ms, confirmed_version, deleted_to, pass_runs;
+    int64_t ids_from; /* no record below this offset gets a duplicate */
     uint64_t *confirmed_sums;
     struct bands_user *users; /* by broker */
 };

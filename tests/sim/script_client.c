@@ -21,6 +21,7 @@ enum {
     CONNECTED_US = 1000 * 1000, /* the time until every core is connected to every node */
     TIMEOUT_MS = 5000,
     PRODUCE_VERSION = 12, /* the last version with topic names */
+    TOPIC_RESOURCE = 2,
     BROKER_RESOURCE = 4,
     BATCH_BYTES_MAX = 1 << 20,
 };
@@ -281,8 +282,9 @@ void script_create(struct script_client *c, const struct script_topic *t)
     }
 }
 
-void script_set_broker_config(struct script_client *c, int broker, const char *name,
-                              const char *value)
+/* Changes a setting of the topic, or of the broker if `topic` is NULL. */
+static void set_config(struct script_client *c, int broker, const char *topic, const char *name,
+                       const char *value)
 {
     struct incremental_alter_configs_request rq;
     struct incremental_alter_configs_response rs;
@@ -291,14 +293,26 @@ void script_set_broker_config(struct script_client *c, int broker, const char *n
     rq.resources = incremental_alter_configs_request_resources_new(c->arena, 1);
     struct incremental_alter_configs_request_resource *to = &rq.resources.at[0];
 
-    to->resource_type = BROKER_RESOURCE;
-    to->resource_name = arena_format(c->arena, "%d", broker);
+    to->resource_type = topic != NULL ? TOPIC_RESOURCE : BROKER_RESOURCE;
+    to->resource_name = topic != NULL ? bytes_of(topic) : arena_format(c->arena, "%d", broker);
     to->configs = incremental_alter_configs_request_configs_new(c->arena, 1);
     to->configs.at[0].name = bytes_of(name);
     to->configs.at[0].value = bytes_of(value);
     SCENARIO_CHECK(script_call(c, broker, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs) &&
                        rs.responses.at[0].error_code == KAFKA_NONE,
                    "%s is not set on broker %d", name, broker);
+}
+
+void script_set_broker_config(struct script_client *c, int broker, const char *name,
+                              const char *value)
+{
+    set_config(c, broker, NULL, name, value);
+}
+
+void script_set_topic_config(struct script_client *c, const char *topic, const char *name,
+                             const char *value)
+{
+    set_config(c, script_controller(c), topic, name, value);
 }
 
 enum kafka_error script_try_set_group(struct script_client *c, int broker, const char *group,

@@ -69,6 +69,8 @@ struct script_topic {
 void script_create(struct script_client *c, const struct script_topic *t);
 void script_set_broker_config(struct script_client *c, int broker, const char *name,
                               const char *value);
+void script_set_topic_config(struct script_client *c, const char *topic, const char *name,
+                             const char *value);
 /* `settings` is name, value, ..., NULL. Returns NETWORK_EXCEPTION if there was no response. */
 enum kafka_error script_try_set_group(struct script_client *c, int broker, const char *group,
                                       const char *const *settings);

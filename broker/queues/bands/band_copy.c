@@ -383,8 +383,8 @@ static bool may_lack_ids(const struct band_index *x)
     const struct partition *p = x->partition;
 
     return x->state == BAND_INDEX_UNLOADED ||
-           (x->copy.is_moved &&
-            (x->copy.state != COPY_IDLE || band_store_saved_end(x) < plog_start(p->log)));
+           (x->copy.is_moved && (x->copy.state != COPY_IDLE || x->has_unsynced_files ||
+                                 band_store_saved_end(x) < plog_start(p->log)));
 }
 
 /* A new replica that leads removes no member before it has the ids. No leader adds a replica that cannot copy them. */

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/queues/bands/band_room.h"
 #include "protocol/wire.h"
+#include "storage/plog_task.h"
 
 #include <stdio.h>
 
@@ -80,7 +81,33 @@ enum err band_files_write(struct env *env, const char *dir, struct band_place pl
     e = e == OK ? env_write(env, file, &slice, 1, place.position) : e;
     e = e == OK && syncs ? env_sync(env, file) : e;
     (void)env_close(env, file);
-    return e == OK && syncs && place.position == 0 ? env_sync_dir(env, dir) : e;
+    return e == OK && syncs && place.position == 0 ? plog_task_sync_names(env, dir) : e;
+}
+
+static enum err sync_file(struct env *env, const char *dir, int64_t name)
+{
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    path_of(dir, name, path);
+    TRY(env_open(env, path, ENV_OPEN_WRITE, &file));
+    const enum err e = env_sync(env, file);
+
+    (void)env_close(env, file);
+    return e;
+}
+
+enum err band_files_sync(struct env *env, const char *dir)
+{
+    struct buf names;
+    size_t at = 0;
+    enum err e = list_files(env, dir, &names);
+
+    for (int64_t file; e == OK && (file = next_file(&names, &at)) >= 0;) {
+        e = sync_file(env, dir, file);
+    }
+    buf_deinit(&names);
+    return e == OK ? plog_task_sync_names(env, dir) : e;
 }
 
 static enum err read_block(struct env *env, int file, struct band_place place,

@@ -92,7 +92,8 @@ static enum err prepare(const struct band_index *x, int64_t offset, struct servi
     uint8_t head[REPLY_HEAD_BYTES];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
 
-    wire_put_u8(&w, x->copy.state == COPY_IDLE && band_store_saved_end(x) >= start);
+    wire_put_u8(&w, x->copy.state == COPY_IDLE && !x->has_unsynced_files &&
+                        band_store_saved_end(x) >= start);
     wire_put_u64(&w, (uint64_t)start);
     wire_put_u64(&w, (uint64_t)t->end);
     TRY(buf_add(&s->response, (struct bytes){head, sizeof(head)}));

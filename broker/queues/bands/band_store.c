@@ -1,6 +1,6 @@
 /* broker/queues/bands/band_store.c: moves the blocks of a band index between memory and disk.
  *
- * WORK     File I/O runs on helper threads. At most one task loads, writes or removes files, one reads a block, and one looks up ids.
+ * WORK     File I/O runs on helper threads. At most one task loads, writes, syncs or removes files, one reads a block, and one looks up ids.
  * MEMORY   The details of the BAND_CACHED_MAX most recently used blocks are cached. That cache is emptied after IDLE_US without use.
  * FAILURE  A damaged block triggers a reload, which drops that block and all later ones.
  */
@@ -14,7 +14,15 @@
 
 enum { BLOCKS_BYTES_MAX = 1 << 30, FILE_BYTES = 1 << 20, IDLE_US = 10 * US_PER_S };
 
-enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ, TASK_LOOK_UP };
+enum task_kind {
+    TASK_LOAD,
+    TASK_WRITE,
+    TASK_SYNC,
+    TASK_REMOVE,
+    TASK_CLEAR,
+    TASK_READ,
+    TASK_LOOK_UP
+};
 
 struct band_task {
     struct plog_task task;
@@ -128,7 +136,7 @@ static enum err mark_moved(struct env *env, const char *dir, bool *is_moved)
     }
     (void)env_close(env, file);
     *is_moved = true;
-    return creates ? env_sync_dir(env, dir) : OK;
+    return creates ? plog_task_sync_names(env, dir) : OK;
 }
 
 static enum err task_work(struct plog_task *pt, struct env *env, const char *dir)
@@ -142,6 +150,8 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
     case TASK_WRITE:
         TRY(t->used_end > 0 ? band_files_write_used_end(env, dir, t->used_end) : OK);
         return band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs);
+    case TASK_SYNC:
+        return band_files_sync(env, dir);
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
     case TASK_CLEAR:
@@ -173,6 +183,7 @@ static void loaded(struct band_index *x, struct band_task *t)
     x->saved = band_table_count(&x->table);
     x->next = (struct band_place){0};
     x->removed_below = 0;
+    x->has_unsynced_files = x->saved > 0;
     x->copy.is_moved = t->is_moved;
     x->last_file = x->saved == 0 ? 0 : band_table_at(&x->table, x->saved - 1)->place.file;
     if (t->files.rules.window_ms > 0 && t->files.log_start > 0) {
@@ -193,6 +204,7 @@ static void written(struct band_index *x, const struct band_task *t)
 
     x->next = (struct band_place){.file = t->place.file, .position = end < FILE_BYTES ? end : 0};
     x->last_file = t->place.file;
+    x->has_unsynced_files = x->has_unsynced_files || !t->syncs;
     if (x->outcomes.unsaved_used_end == t->used_end) {
         x->outcomes.unsaved_used_end = 0;
     }
@@ -268,7 +280,8 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
         x->outcomes.allows_abort = t->files.allows_abort;
         x->state = e == OK || e == ERR_NOT_FOUND ? BAND_INDEX_UNLOADED : BAND_INDEX_LOAD_FAILED;
     }
-    x->has_write_failed = t->kind == TASK_WRITE ? e != OK : x->has_write_failed;
+    x->has_write_failed =
+        t->kind == TASK_WRITE || t->kind == TASK_SYNC ? e != OK : x->has_write_failed;
     if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
         band_index_wake_later(x);
     } else if (e != OK) {
@@ -277,6 +290,8 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
         loaded(x, t);
     } else if (t->kind == TASK_WRITE) {
         written(x, t);
+    } else if (t->kind == TASK_SYNC) {
+        x->has_unsynced_files = false;
     }
 }
 
@@ -397,6 +412,8 @@ static void maintain_files(struct band_index *x)
         x->removed_below = needed;
         x->next.position = x->saved > 0 ? x->next.position : 0;
         x->file_task = task_start(x, (struct band_task){.kind = TASK_REMOVE, .offset = needed});
+    } else if (x->has_unsynced_files && x->partition->settings.queue.dedup_ms > 0) {
+        x->file_task = task_start(x, (struct band_task){.kind = TASK_SYNC});
     } else if (band_store_unsaved(x) > 0) {
         write_next(x);
     }
