@@ -163,7 +163,7 @@ static void log_failure(struct peer_line *line, const char *why)
 {
     struct peer_node *n = line->node;
     struct core *c = n->peers->core;
-    bool is_own = peer_node_is_vouched(n->peers, n->id) &&
+    bool is_own = peer_node_is_vouched(n->peers, n->id) && (n->alive || line->began_vouched) &&
                   (!line->link.is_disconnected || line->failures >= UNLOGGED_FAILURES);
 
     if ((c->index == 0 || is_own) && peer_log_limit_allows(&line->log_limit, c->now_us, why)) {
@@ -277,6 +277,7 @@ enum err peer_line_want(struct peer_line *line)
     if (line->wait > 0 || peer_awaits_offer(n)) {
         return ERR_CLOSED;
     }
+    line->began_vouched = peer_node_is_vouched(n->peers, n->id);
     if (!peer_is_name(n->at.host)) {
         return line_dial(line, &n->at);
     }

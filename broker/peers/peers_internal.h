@@ -53,6 +53,7 @@ struct peer_line {
     struct peer_node *node;
     bool wanted;
     bool is_offered;      /* the other node has opened the connection: peer_offer.c */
+    bool began_vouched;   /* the node was known to be alive when the last attempt began */
     int wait;             /* ticks until the next attempt */
     int failures;         /* failed attempts since the connection was last open */
     uint64_t used_us;     /* when the last message was queued */
