@@ -383,6 +383,7 @@ SCENARIO(of_two_replicas_the_intact_one_takes_over, SIM_FEW_SEEDS)
     struct corrupt_cluster c = {.refuses_rebuilds = true};
 
     begin(&c, run, 2);
+    await(&c, preferred_accepts_clients, PATIENCE_US, "the leader's broker does not register");
     move_controller(&c, REPLICAS - c.brokers[0] - c.brokers[1]);
     takeover_wait_leader(&c.stage, c.brokers[0]);
     corrupt(&c, 0);

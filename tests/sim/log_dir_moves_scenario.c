@@ -15,7 +15,7 @@
 #define THROTTLE "replica.alter.log.dirs.io.max.bytes.per.second"
 
 enum { BROKERS_MAX = 3, SECOND_US = 1000 * 1000, PATIENCE_US = 90 * SECOND_US, VALUE_BYTES = 2000 };
-enum { OPERATIONS_MAX = 100 };
+enum { OPERATIONS_MAX = 100, ROLLING_SECONDS = 300 };
 
 static const char *const paths[] = {"/a", "/b"};
 static const struct script_topic sole = {SOLE, 1, {0}, 1, {"segment.ms", "60000", NULL}};
@@ -203,6 +203,10 @@ static void sweep(struct scenario_run *run, enum fault fault)
     for (int hits_target = 0; hits_target < 2; hits_target++) {
         for (uint64_t nth = 1; move_with_fault(&m, fault, hits_target, nth); nth += step) {
             SCENARIO_CHECK(nth < OPERATIONS_MAX, "a move takes too many operations");
+            /* Otherwise each round could add more operations to a move than the sweep advances. */
+            if (sim_now(run->sim) > (uint64_t)ROLLING_SECONDS * SECOND_US) {
+                script_set_topic_config(m.client, SOLE, "segment.ms", "86400000");
+            }
         }
     }
     script_client_end(m.client);
