@@ -19,8 +19,9 @@ enum { DISK_STORES_MAX = STORE_JOURNALS * JOURNAL_PARTS_MAX };
 /* A request to free space, passed from store to store and back to its sender (held_space.c). The core that has it owns it. */
 struct space_request {
     struct env_job job;
-    uint32_t sender; /* index in disk.members */
-    bool found_held; /* one of the stores so far held space */
+    uint32_t sender;     /* index in disk.members */
+    bool needs_reserves; /* the sender never got a reserve, and has no room for its journal */
+    bool found_held;     /* one of the stores so far held space */
 };
 
 struct disk {

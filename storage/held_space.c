@@ -80,6 +80,12 @@ static void pass_on(struct store *s, struct space_request *r)
     }
 }
 
+/* A startup on a nearly full disk leaves some stores without a reserve. Deleting their records still takes a journal entry, so the others release theirs. */
+static bool lacks_journal_room(const struct store *s)
+{
+    return !s->reserve.was_made && s->reserve.free_bytes < RESERVE_OWN_BYTES;
+}
+
 void held_space_request(struct store *s)
 {
     struct space_request *r = &s->disk->members[s->member].request;
@@ -87,7 +93,7 @@ void held_space_request(struct store *s)
     s->held.is_requested = true;
     if (s->disk->count > 1 && !s->held.is_requesting) {
         s->held.is_requesting = true;
-        *r = (struct space_request){.sender = s->member};
+        *r = (struct space_request){.sender = s->member, .needs_reserves = lacks_journal_room(s)};
         pass_on(s, r);
     }
 }
@@ -107,6 +113,9 @@ bool held_space_take_request(struct store *s, struct env_job *job)
     } else {
         s->held.is_requested = true;
         r->found_held = r->found_held || holds_space(s);
+        if (r->needs_reserves && s->reserve.there && !s->reserve.lent && s->flush_lane != NULL) {
+            reserve_lend(s);
+        }
         pass_on(s, r);
     }
     return true;

@@ -144,6 +144,7 @@ static void made(struct store *s, const struct reserve_job *x)
     struct reserve *r = &s->reserve;
 
     r->there = x->job.err == OK;
+    r->was_made = r->was_made || r->there;
     r->has_headroom = r->has_headroom || x->made_headroom;
     r->share_bytes = x->share_bytes == 0 ? r->share_bytes : x->share_bytes;
     if (r->there && !r->wanted) {

@@ -30,6 +30,7 @@ struct reserve {
     uint64_t free_bytes;  /* free disk space at the last measurement */
     uint64_t due_us;      /* next attempt to create the file */
     bool there;
+    bool was_made;     /* at least once since startup */
     bool lent;         /* the disk was full, and there is no room for the file yet */
     bool wanted;       /* the disk is full, and the file must still be removed */
     bool has_headroom; /* core 0 has created the headroom files (room.h) */

@@ -13,6 +13,7 @@
 #include "schema/delete_topics.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
+#include "storage/reserve.h"
 #include "tests/sim/kafka_link.h"
 #include "tests/sim/scenario.h"
 
@@ -28,6 +29,8 @@ enum {
     FILLED_US_MAX = 900000000,
     SERVED_US_MAX = 20000000,
     ROUNDS_MAX = 2,
+    MANY_CORES = 6,
+    LITTLE_BYTES = 1 << 20,
     DOWN_US_MAX = 1000000,
 };
 
@@ -274,15 +277,17 @@ struct world {
     struct config *config;
     struct node *node;
     struct client *client;
+    bool is_tight; /* see leave_little_room() */
 };
 
 static void broker_start(struct world *w)
 {
-    struct node_options options = {.env = sim_node_env(w->machine),
-                                   .config = w->config,
-                                   .data_dir = BYTES("/data"),
-                                   .core_count = (int)sim_random_range(w->random, 1, 3),
-                                   .memory_bytes = 64 << 20};
+    struct node_options options = {
+        .env = sim_node_env(w->machine),
+        .config = w->config,
+        .data_dir = BYTES("/data"),
+        .core_count = w->is_tight ? MANY_CORES : (int)sim_random_range(w->random, 1, 3),
+        .memory_bytes = 64 << 20};
 
     SCENARIO_CHECK(node_new(&options, &w->node) == OK && node_start(w->node) == OK,
                    "it does not start on a full disk: %s", err_crumb());
@@ -327,6 +332,21 @@ static bool is_served(void *context)
     return ((const struct world *)context)->client->step == IS_SERVED;
 }
 
+/* Restarts with so little room that only some cores get their reserve. */
+static void leave_little_room(struct world *w)
+{
+    struct sim_disk *disk = sim_node_disk(w->machine);
+
+    sim_node_kill(w->machine);
+    node_free(w->node);
+    SCENARIO_CHECK(reserve_remove_all(sim_node_restart(w->machine), "/data") == OK, "%s",
+                   err_crumb());
+    sim_disk_capacity_set(disk, sim_disk_used(disk) +
+                                    sim_random_range(w->random, LITTLE_BYTES, 2ULL * LITTLE_BYTES));
+    broker_start(w);
+    sim_run_for(w->sim, DOWN_US_MAX);
+}
+
 static void fill_and_make_room(struct world *w)
 {
     struct client *c = w->client;
@@ -336,8 +356,11 @@ static void fill_and_make_room(struct world *w)
     SCENARIO_CHECK(sim_run_until(w->sim, is_full, w, FILLED_US_MAX),
                    "the disk does not get full: step %d", (int)c->step);
     sim_run_for(w->sim, sim_random_below(w->random, DOWN_US_MAX));
-    if (sim_random_below(w->random, 2) == 0) {
+    if (sim_random_below(w->random, 2) == 0 || w->is_tight) {
         restart(w);
+    }
+    if (w->is_tight) {
+        leave_little_room(w);
     }
     sim_note(w->sim, "room is made: way %d", (int)c->way);
     c->step = MAKES_ROOM;
@@ -346,9 +369,10 @@ static void fill_and_make_room(struct world *w)
                    (int)c->step);
 }
 
-SCENARIO(a_full_disk_is_emptied_by_each_means_of_kafka, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
+static void play(struct scenario_run *run, bool is_tight)
 {
     struct world w = {.sim = run->sim,
+                      .is_tight = is_tight,
                       .random = sim_random(run->sim),
                       .machine = sim_node_add(run->sim, "10.0.0.1"),
                       .client = ARENA_NEW(run->arena, struct client)};
@@ -372,4 +396,14 @@ SCENARIO(a_full_disk_is_emptied_by_each_means_of_kafka, SIM_WITH_NET_ERRORS | SI
     node_free(w.node);
     client_end(w.client);
     config_free(w.config);
+}
+
+SCENARIO(a_full_disk_is_emptied_by_each_means_of_kafka, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
+{
+    play(run, false);
+}
+
+SCENARIO(a_full_disk_is_emptied_by_a_core_without_a_reserve, SIM_FEW_SEEDS)
+{
+    play(run, true);
 }
