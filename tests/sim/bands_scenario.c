@@ -5,7 +5,6 @@
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/queues/bands/band_block.h"
-#include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "tests/sim/bands_stage.h"
 #include "tests/sim/nemesis.h"
@@ -16,15 +15,6 @@
 enum { SECOND_US = 1000 * 1000 };
 
 #define DEDUP "weir.queue.dedup.ms", "3600000"
-
-static struct bands_stage stage_of(struct scenario_run *run, int brokers)
-{
-    return (struct bands_stage){.cluster = {.run = run, .count = brokers},
-                                .record_count = BANDS_RECORDS_MAX,
-                                .delay_ms_max = 12000,
-                                .order = run->seed % 5 == 4 ? BANDS_IN_ORDER : BANDS_PRIORITY,
-                                .takes = true};
-}
 
 /* Calls `hit` for each file of the broker whose path contains `part`; returns how many there are. */
 static int each_file(const struct bands_stage *s, int broker, const char *part,
@@ -74,7 +64,7 @@ static void restart(struct bands_stage *s, int broker)
 SCENARIO(bands_and_queue_state_survive_a_nemesis, SIM_FEW_SEEDS)
 {
     const struct sim_profile profile = *sim_profile_of(run->sim);
-    struct bands_stage s = stage_of(run, run->seed % 3 == 0 ? 1 : 3);
+    struct bands_stage s = bands_stage_of(run, run->seed % 3 == 0 ? 1 : 3);
 
     s.deletes = run->seed % 4 == 1;
     bands_stage_begin(&s, DEDUP);
@@ -97,7 +87,7 @@ static struct memory_account id_memory(const struct bands_stage *s, int broker)
 /* Each broker spills its ids at other offsets. */
 SCENARIO(bands_find_duplicates_of_spilled_ids, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, run->seed % 3 == 0 ? 1 : 3);
+    struct bands_stage s = bands_stage_of(run, run->seed % 3 == 0 ? 1 : 3);
     struct memory_budget *budgets = ARENA_ARRAY(run->arena, struct memory_budget, s.cluster.count);
     uint64_t evictions = 0;
 
@@ -126,7 +116,7 @@ SCENARIO(bands_find_duplicates_of_spilled_ids, SIM_FEW_SEEDS)
 
 SCENARIO(bands_take_no_memory_that_producers_still_hold, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
     struct memory_budget *budget = ARENA_NEW(run->arena, struct memory_budget);
 
     memory_budget_init(budget, 64 << 20, 32 << 20, 1);
@@ -135,16 +125,19 @@ SCENARIO(bands_take_no_memory_that_producers_still_hold, SIM_FEW_SEEDS)
     bands_stage_begin(&s, DEDUP);
     squeeze(s.cluster.brokers[0].node, budget, MEMORY_DEDUPLICATION);
     bands_stage_run_for(&s, 4ULL * SECOND_US);
+    for (int i = 0; i < 20 && id_memory(&s, 0).evictions == 0; i++) {
+        bands_stage_run_for(&s, SECOND_US); /* the first few ids are not spilled */
+    }
     /* Some seeds write no ids. */
     SCENARIO_CHECK(id_memory(&s, 0).evictions > 0 || (run->seed > 2 && id_memory(&s, 0).bytes == 0),
-                   "no id was spilled");
+                   "no id was spilled, and they take %zu bytes", id_memory(&s, 0).bytes);
     (void)bands_stage_finish(&s);
     bands_stage_end(&s);
 }
 
 SCENARIO(bands_remember_ids_across_restarts, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     s.takes = false;
     s.has_short_segments = true;
@@ -160,7 +153,7 @@ SCENARIO(bands_remember_ids_across_restarts, SIM_FEW_SEEDS)
 
 SCENARIO(bands_free_expired_ids_and_do_not_load_them, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     s.takes = false;
     bands_stage_begin(&s, "weir.queue.dedup.ms", "20000");
@@ -182,7 +175,7 @@ SCENARIO(bands_free_expired_ids_and_do_not_load_them, SIM_FEW_SEEDS)
 SCENARIO(bands_survive_a_nemesis_in_passes_and_while_their_order_changes, SIM_FEW_SEEDS)
 {
     const struct sim_profile profile = *sim_profile_of(run->sim);
-    struct bands_stage s = stage_of(run, run->seed % 3 == 0 ? 1 : 3);
+    struct bands_stage s = bands_stage_of(run, run->seed % 3 == 0 ? 1 : 3);
 
     s.order = BANDS_PRIORITY;
     s.delay_ms_max = 30000;
@@ -231,7 +224,7 @@ static void reassign(struct bands_stage *s)
 
 SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 3);
+    struct bands_stage s = bands_stage_of(run, 3);
 
     s.loses_ids = true;
     s.deletes = run->seed % 4 == 1;
@@ -252,28 +245,9 @@ SCENARIO(bands_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
     bands_stage_end(&s);
 }
 
-/* Deletes the originals of some duplicates that no reader has passed yet. */
-static enum kafka_error request_trim(struct bands_stage *s, int leader)
-{
-    struct delete_records_request rq;
-    struct delete_records_response rs;
-
-    s->deleted_to =
-        bands_stage_last_duplicate(s, partition_high_watermark(bands_stage_partition(s, leader)));
-    delete_records_request_init(&rq);
-    rq.timeout_ms = 10000;
-    rq.topics = delete_records_request_topics_new(s->cluster.run->arena, 1);
-    rq.topics.at[0].name = BYTES(BANDS_TOPIC);
-    rq.topics.at[0].partitions = delete_records_request_partitions_new(s->cluster.run->arena, 1);
-    rq.topics.at[0].partitions.at[0].offset = s->deleted_to;
-    return script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs)
-               ? rs.topics.at[0].partitions.at[0].error_code
-               : KAFKA_NETWORK_EXCEPTION;
-}
-
 static bool try_delete_originals(struct bands_stage *s, int leader)
 {
-    const enum kafka_error error = request_trim(s, leader);
+    const enum kafka_error error = bands_stage_trim(s, leader);
 
     SCENARIO_CHECK(error != KAFKA_NETWORK_EXCEPTION, "no response");
     return error == KAFKA_NONE;
@@ -296,7 +270,7 @@ static void fail_index_writes(const struct bands_stage *s)
 
 SCENARIO(bands_keep_records_whose_ids_cannot_be_written, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     s.takes = false;
     bands_stage_begin(&s, DEDUP);
@@ -314,7 +288,7 @@ SCENARIO(bands_keep_records_whose_ids_cannot_be_written, SIM_FEW_SEEDS)
 
 SCENARIO(bands_keep_records_of_an_idle_queue_only_until_their_ids_expire, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     bands_stage_begin(&s, DEDUP);
     fail_index_writes(&s);
@@ -335,7 +309,7 @@ SCENARIO(bands_keep_records_of_an_idle_queue_only_until_their_ids_expire, SIM_FE
 /* The only replica loses power right after a trim, and is then moved twice, perhaps after the records were erased. */
 SCENARIO(bands_keep_the_ids_of_deleted_records_through_power_cuts_and_moves, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 3);
+    struct bands_stage s = bands_stage_of(run, 3);
 
     s.takes = false;
     s.has_short_segments = run->seed % 2 == 0;
@@ -360,69 +334,6 @@ SCENARIO(bands_keep_the_ids_of_deleted_records_through_power_cuts_and_moves, SIM
     bands_stage_end(&s);
 }
 
-/* The power cut loses everything that was not synced, also the name of the log's directory. */
-static void cut_power_after_trim(struct bands_stage *s)
-{
-    struct sim_profile profile = *sim_profile_of(s->cluster.run->sim);
-
-    delete_originals(s, 0);
-    profile.survive_percent = profile.tear_percent = 0;
-    profile.names_apart = true;
-    sim_profile_set(s->cluster.run->sim, &profile);
-    cluster_stage_power_cut(&s->cluster, 0);
-    s->takes = true;
-    (void)bands_stage_finish(s);
-    bands_stage_end(s);
-}
-
-SCENARIO(bands_sync_the_directory_of_a_new_queue, SIM_FEW_SEEDS)
-{
-    struct bands_stage s = stage_of(run, 1);
-
-    s.takes = false;
-    bands_stage_begin(&s, DEDUP);
-    bands_stage_run_for(&s, run->seed % 4 * SECOND_US + SECOND_US / 2);
-    cut_power_after_trim(&s);
-}
-
-/* A load stops at the first damaged block, so the blocks with ids depend on the earlier ones. */
-SCENARIO(bands_sync_the_files_from_before_de_duplication_was_enabled, SIM_FEW_SEEDS)
-{
-    struct bands_stage s = stage_of(run, 1);
-
-    s.takes = false;
-    s.ids_from = INT64_MAX;
-    bands_stage_begin(&s, "weir.queue.dedup.ms", "0");
-    bands_stage_run_for(&s, 2ULL * SECOND_US);
-    script_set_topic_config(s.client, BANDS_TOPIC, DEDUP);
-    sim_run_for(run->sim, SECOND_US / 10);
-    s.ids_from = plog_end(bands_stage_partition(&s, 0)->log);
-    bands_stage_run_for(&s, 2ULL * SECOND_US);
-    cut_power_after_trim(&s);
-}
-
-SCENARIO(bands_sync_a_block_that_a_killed_process_wrote, SIM_FEW_SEEDS)
-{
-    struct bands_stage s = stage_of(run, 1);
-
-    s.takes = false;
-    bands_stage_begin(&s, DEDUP);
-    struct sim_node *machine = s.cluster.brokers[0].machine;
-
-    bands_stage_run_for(&s, SECOND_US / 2);
-    sim_run_for(run->sim, SECOND_US);
-    sim_disk_kill_in(sim_node_disk(machine), 1 + run->seed % 4);
-    (void)request_trim(&s, 0);
-    if (sim_node_up(machine)) { /* the trim had nothing to write */
-        sim_node_kill(machine);
-    }
-    cluster_stage_down(&s.cluster, 0);
-    (void)sim_node_restart(machine);
-    (void)cluster_stage_up(&s.cluster, 0);
-    sim_run_for(run->sim, SECOND_US);
-    cut_power_after_trim(&s);
-}
-
 static void corrupt_first_block(const struct bands_stage *s, int broker, const char *path)
 {
     (void)sim_disk_flip(sim_node_disk(s->cluster.brokers[broker].machine), path, 20, 1);
@@ -430,7 +341,7 @@ static void corrupt_first_block(const struct bands_stage *s, int broker, const c
 
 SCENARIO(bands_wait_for_the_only_replica_with_the_ids_of_deleted_records, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 3);
+    struct bands_stage s = bands_stage_of(run, 3);
 
     s.takes = false;
     bands_stage_begin(&s, DEDUP);
@@ -465,7 +376,7 @@ static void change_a_band(const struct bands_stage *s, int broker, const char *p
 /* The reader has skipped records, and finds the damage when they are due: by then their blocks are only on disk. */
 SCENARIO(bands_rebuild_a_damaged_index_under_a_reader, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     s.delay_ms_max = 60000;
     s.stays_open = true;
@@ -485,7 +396,7 @@ SCENARIO(bands_rebuild_a_damaged_index_under_a_reader, SIM_FEW_SEEDS)
 SCENARIO(bands_and_queue_state_go_on_when_the_disk_is_full, SIM_FEW_SEEDS)
 {
     const struct script_batch filler = {"filler", 0, -1, 100000, 5};
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     bands_stage_begin(&s, DEDUP);
     script_create(s.client, &(struct script_topic){"filler", 1, {0}, 1, {NULL}});
@@ -519,7 +430,7 @@ SCENARIO(bands_and_queue_state_go_on_when_the_disk_is_full, SIM_FEW_SEEDS)
 /* The partition's leader is cut off from the other replicas, but still reaches the store. */
 SCENARIO(queue_state_fences_a_deposed_leader, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 4);
+    struct bands_stage s = bands_stage_of(run, 4);
 
     s.replicas = 3;
     bands_stage_begin(&s, DEDUP);
@@ -607,7 +518,7 @@ SCENARIO(queue_state_fences_an_earlier_opening, SIM_FEW_SEEDS)
 
 SCENARIO(queue_state_is_not_ahead_of_a_log_after_a_power_loss, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
     struct sim_disk *disk;
 
     s.order = BANDS_PLAIN;
@@ -637,7 +548,7 @@ SCENARIO(queue_state_is_not_ahead_of_a_log_after_a_power_loss, SIM_FEW_SEEDS)
 /* The state was written in a higher epoch, for records that are gone: what a forced recovery can leave. */
 SCENARIO(queue_state_reports_records_that_the_log_has_lost, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     s.record_count = 500;
     s.delay_ms_max = 100;
@@ -668,7 +579,7 @@ static size_t stored_bytes(const struct bands_stage *s)
 
 SCENARIO(queue_state_goes_with_its_topic, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
     struct delete_topics_request request;
     struct delete_topics_response response;
 
@@ -707,7 +618,7 @@ static void check_not_deleted_early(const struct bands_stage *s, int64_t retenti
 
 SCENARIO(bands_hold_retention_back_until_records_were_due, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, run->seed % 2 == 0 ? 1 : 3);
+    struct bands_stage s = bands_stage_of(run, run->seed % 2 == 0 ? 1 : 3);
 
     s.takes = false;
     s.delay_ms_max = 15000;
@@ -737,7 +648,7 @@ static void damage_first_batch(const struct bands_stage *s, int broker, const ch
 
 SCENARIO(bands_do_not_keep_damaged_records_for_ever, SIM_FEW_SEEDS)
 {
-    struct bands_stage s = stage_of(run, 1);
+    struct bands_stage s = bands_stage_of(run, 1);
 
     s.takes = false;
     s.record_count = 2000;

@@ -7,6 +7,7 @@
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "protocol/batch_builder.h"
+#include "schema/delete_records.h"
 #include "tests/sim/sim_mem.h"
 
 #include <stdio.h>
@@ -496,6 +497,15 @@ struct bands_user *bands_stage_finish(struct bands_stage *s)
                   s->confirmed_version);
 }
 
+struct bands_stage bands_stage_of(struct scenario_run *run, int brokers)
+{
+    return (struct bands_stage){.cluster = {.run = run, .count = brokers},
+                                .record_count = BANDS_RECORDS_MAX,
+                                .delay_ms_max = 12000,
+                                .order = run->seed % 5 == 4 ? BANDS_IN_ORDER : BANDS_PRIORITY,
+                                .takes = true};
+}
+
 void bands_stage_begin(struct bands_stage *s, const char *name, const char *value)
 {
     static const char *const settings[] = {"log.roll.ms",
@@ -525,4 +535,22 @@ void bands_stage_end(struct bands_stage *s)
     script_client_end(s->client);
     sim_release(s->confirmed_sums);
     sim_release(s->users);
+}
+
+enum kafka_error bands_stage_trim(struct bands_stage *s, int leader)
+{
+    struct delete_records_request rq;
+    struct delete_records_response rs;
+
+    s->deleted_to =
+        bands_stage_last_duplicate(s, partition_high_watermark(bands_stage_partition(s, leader)));
+    delete_records_request_init(&rq);
+    rq.timeout_ms = 10000;
+    rq.topics = delete_records_request_topics_new(s->cluster.run->arena, 1);
+    rq.topics.at[0].name = BYTES(BANDS_TOPIC);
+    rq.topics.at[0].partitions = delete_records_request_partitions_new(s->cluster.run->arena, 1);
+    rq.topics.at[0].partitions.at[0].offset = s->deleted_to;
+    return script_call(s->client, leader, API_DELETE_RECORDS, &rq, &rs)
+               ? rs.topics.at[0].partitions.at[0].error_code
+               : KAFKA_NETWORK_EXCEPTION;
 }

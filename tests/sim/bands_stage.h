@@ -65,6 +65,8 @@ struct bands_stage {
     struct bands_user *users; /* by broker */
 };
 
+/* Returns the usual options. */
+struct bands_stage bands_stage_of(struct scenario_run *run, int brokers);
 /* Creates the topic with one more setting (may be NULL), in a world without faults. */
 void bands_stage_begin(struct bands_stage *s, const char *name, const char *value);
 void bands_stage_run_for(struct bands_stage *s, uint64_t us);
@@ -78,3 +80,5 @@ struct partition *bands_stage_partition(const struct bands_stage *s, int broker)
 int64_t bands_stage_due_ms(const struct bands_stage *s, int64_t offset);
 /* Returns the offset of the last duplicate below `end`, or 0. */
 int64_t bands_stage_last_duplicate(const struct bands_stage *s, int64_t end);
+/* Deletes the originals of some duplicates that no reader has passed yet. */
+enum kafka_error bands_stage_trim(struct bands_stage *s, int leader);

@@ -15,7 +15,7 @@
 #define SUFFIX   ".lanes"
 #define OUTCOMES "outcomes"
 
-enum { NAMES_BYTES_MAX = 64 << 20, NAME_DIGITS = 20 };
+enum { NAMES_BYTES_MAX = 64 << 20, NAME_DIGITS = 20, REWRITE_BYTES = 8 << 10 };
 
 static void path_of(const char *dir, int64_t file, char out[ENV_PATH_BYTES])
 {
@@ -80,31 +80,53 @@ enum err band_files_write(struct env *env, const char *dir, struct band_place pl
     enum err e = place.position == 0 ? env_truncate(env, file, 0) : OK;
     e = e == OK ? env_write(env, file, &slice, 1, place.position) : e;
     e = e == OK && syncs ? env_sync(env, file) : e;
+    if (e != OK) { /* the block may stay readable, although no later sync would store it */
+        (void)env_truncate(env, file, place.position);
+    }
     (void)env_close(env, file);
     return e == OK && syncs && place.position == 0 ? plog_task_sync_names(env, dir) : e;
 }
 
-static enum err sync_file(struct env *env, const char *dir, int64_t name)
+/* The kernel does not retry the pages of a failed sync, unless they are written again. */
+static enum err rewrite(struct env *env, int file)
+{
+    uint8_t bytes[REWRITE_BYTES];
+    size_t got = 0;
+
+    for (uint64_t position = 0;; position += got) {
+        const enum err e = env_read(env, file, bytes, sizeof(bytes), position, &got);
+
+        if (e != OK || got == 0) {
+            return e;
+        }
+        TRY(env_write(env, file, &(struct env_slice){bytes, got}, 1, position));
+    }
+}
+
+static enum err sync_file(struct env *env, const char *dir, int64_t name, bool rewrites)
 {
     char path[ENV_PATH_BYTES];
     int file;
 
     path_of(dir, name, path);
     TRY(env_open(env, path, ENV_OPEN_WRITE, &file));
-    const enum err e = env_sync(env, file);
+    enum err e = rewrites ? rewrite(env, file) : OK;
 
+    if (e == OK && (e = env_sync(env, file)) != OK) {
+        (void)rewrite(env, file); /* for the next process, which will not know of the failure */
+    }
     (void)env_close(env, file);
     return e;
 }
 
-enum err band_files_sync(struct env *env, const char *dir)
+enum err band_files_sync(struct env *env, const char *dir, bool rewrites)
 {
     struct buf names;
     size_t at = 0;
     enum err e = list_files(env, dir, &names);
 
     for (int64_t file; e == OK && (file = next_file(&names, &at)) >= 0;) {
-        e = sync_file(env, dir, file);
+        e = sync_file(env, dir, file, rewrites);
     }
     buf_deinit(&names);
     return e == OK ? plog_task_sync_names(env, dir) : e;

@@ -32,8 +32,9 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
  * ERR_IO. */
 enum err band_files_write(struct env *env, const char *dir, struct band_place place,
                           struct bytes block, bool syncs);
-/* Makes all index files durable. Fails as band_files_write() does. */
-enum err band_files_sync(struct env *env, const char *dir);
+/* Makes all index files durable. Fails as band_files_write() does. After a failure, retry with `rewrites`, and then load the files again,
+ * because blocks may be lost. */
+enum err band_files_sync(struct env *env, const char *dir, bool rewrites);
 /* Stores the used end durably. Call before writing a block that needs it. Fails as band_files_write() does. */
 enum err band_files_write_used_end(struct env *env, const char *dir, int64_t end);
 /* Reads the block at `place`. Returns ERR_CORRUPT if the block is damaged or its file is missing. May also return ERR_NOMEM, ERR_LIMIT

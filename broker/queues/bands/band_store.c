@@ -34,6 +34,7 @@ struct band_task {
     struct band_place place;
     int64_t used_end; /* for WRITE; 0 if it is stored already */
     bool syncs;
+    bool rewrites; /* for SYNC */
     bool is_moved; /* for LOAD; see mark_moved() */
     int64_t
         offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
@@ -151,7 +152,7 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
         TRY(t->used_end > 0 ? band_files_write_used_end(env, dir, t->used_end) : OK);
         return band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs);
     case TASK_SYNC:
-        return band_files_sync(env, dir);
+        return band_files_sync(env, dir, t->rewrites);
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
     case TASK_CLEAR:
@@ -282,6 +283,7 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
     }
     x->has_write_failed =
         t->kind == TASK_WRITE || t->kind == TASK_SYNC ? e != OK : x->has_write_failed;
+    x->has_sync_failed = t->kind == TASK_SYNC ? e != OK : x->has_sync_failed;
     if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
         band_index_wake_later(x);
     } else if (e != OK) {
@@ -290,6 +292,8 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
         loaded(x, t);
     } else if (t->kind == TASK_WRITE) {
         written(x, t);
+    } else if (t->rewrites) {
+        band_index_unload(x);
     } else if (t->kind == TASK_SYNC) {
         x->has_unsynced_files = false;
     }
@@ -413,7 +417,8 @@ static void maintain_files(struct band_index *x)
         x->next.position = x->saved > 0 ? x->next.position : 0;
         x->file_task = task_start(x, (struct band_task){.kind = TASK_REMOVE, .offset = needed});
     } else if (x->has_unsynced_files && x->partition->settings.queue.dedup_ms > 0) {
-        x->file_task = task_start(x, (struct band_task){.kind = TASK_SYNC});
+        x->file_task =
+            task_start(x, (struct band_task){.kind = TASK_SYNC, .rewrites = x->has_sync_failed});
     } else if (band_store_unsaved(x) > 0) {
         write_next(x);
     }
