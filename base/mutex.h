@@ -18,12 +18,5 @@ static inline void mutex_init(struct mutex *m)
     *m = (struct mutex){PTHREAD_MUTEX_INITIALIZER};
 }
 
-static inline void mutex_lock(struct mutex *m)
-{
-    (void)pthread_mutex_lock(&m->inner); /* a default mutex cannot fail */
-}
-
-static inline void mutex_unlock(struct mutex *m)
-{
-    (void)pthread_mutex_unlock(&m->inner);
-}
+void mutex_lock(struct mutex *m);
+void mutex_unlock(struct mutex *m);
