@@ -676,7 +676,13 @@ SCENARIO(mirror_ignores_local_markers_and_goes_on_after_a_local_deletion, 0)
 /* Nothing commits while the disk hangs. Only partition 0 is at its limit of uncommitted bytes. */
 SCENARIO(mirror_that_takes_no_records_holds_up_the_others_once, 0)
 {
-    enum { STEPS = 16, LATE_MAX = STEPS / 2, HANG_US = 10 * SECOND_US, BACKLOG_BYTES = 64 << 20 };
+    enum {
+        OPERATIONS_MAX = 100,
+        STEPS = 16,
+        LATE_MAX = STEPS / 2,
+        HANG_US = 10 * SECOND_US,
+        BACKLOG_BYTES = 64 << 20
+    };
     struct fetch_stage s = {.replicas = 1};
     int late = 0;
 
@@ -703,6 +709,11 @@ SCENARIO(mirror_that_takes_no_records_holds_up_the_others_once, 0)
     }
     SCENARIO_CHECK(late <= LATE_MAX, "%d of %d batches were late", late, STEPS);
     sim_disk_faults_clear(disk);
+    /* A job that has begun still pays the delay for each of its operations. */
+    for (int i = 0; i < OPERATIONS_MAX && plog_durable_end(blocked->log) < plog_end(blocked->log);
+         i++) {
+        sim_run_for(run->sim, HANG_US);
+    }
     await_all(&s);
     fetch_stage_end(&s);
 }
