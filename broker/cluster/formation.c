@@ -310,13 +310,15 @@ static void know_member(const struct other *o)
     struct core *c = o->formation->core;
     uint64_t members[REPLICA_COUNT_MAX];
     int count = metadata_members(c, members);
+    const int32_t node = replica_node(o->replica);
+    /* The founder may have created the cluster before its first response. It sends no metadata until it has been elected. */
+    bool is_member = count == 0 && o->knows_us && c->node->options.seeds_begin != NULL;
 
     for (int i = 0; i < count; i++) {
-        if (members[i] == o->replica && o->at.node < 0 &&
-            !peers_knows(c, replica_node(members[i]))) {
-            (void)peers_know(c, replica_node(members[i]),
-                             &o->at.at); /* on failure, retried with the next response */
-        }
+        is_member = is_member || members[i] == o->replica;
+    }
+    if (is_member && o->at.node < 0 && !peers_knows(c, node)) {
+        (void)peers_know(c, node, &o->at.at); /* on failure, retried with the next response */
     }
 }
 

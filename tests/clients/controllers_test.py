@@ -42,6 +42,18 @@ class SeparateRoles(Cluster):
             assert f"  {'kafka' if member.at else 'controller'} " in line, f"node {member.number}: {line!r}"
 
 
+class LateFounder(SeparateRoles):
+    """The others pause between their attempts to reach node 1, so it creates the cluster before they have learned its id."""
+
+    def start(self):
+        for member in self.members[1:]:
+            member.begin()
+        until(lambda: all("not in a cluster yet" in member.log_while_running() for member in self.controllers[1:]), "the others wait")
+        self.members[0].begin()
+        for member in self.members:
+            member.wait()
+
+
 def quorum_at(at):
     done = subprocess.run([CLI, "raft", "status", "-b", at, "-o", "json"], capture_output=True, text=True, check=False,
                           timeout=WAIT_S)
@@ -70,6 +82,11 @@ def kafka_s_two_example_files_make_a_cluster():
         records_go_through(cluster, "isolated")
         roles = {row["node"]: row["role"] for row in quorum_at(cluster.brokers[0].at)}
         assert roles == {1: "leader", 2: "observer"}, roles
+
+
+def the_first_controller_may_start_last():
+    with LateFounder(3, 1, "address") as cluster:
+        wait_for_voters(cluster.brokers[0].at, 1, 2, 3)
 
 
 def quorum_of(ports, by):
@@ -135,6 +152,7 @@ def main():
     tests.test(kafka_s_two_example_files_make_a_cluster)
     tests.test(three_controllers_and_three_brokers, "number")
     tests.test(three_controllers_and_three_brokers, "address")
+    tests.test(the_first_controller_may_start_last)
     if missing("java", "mvn"):
         tests.skip("Kafka's tools ask the controllers", "java or mvn is not installed")
     else:
