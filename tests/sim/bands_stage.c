@@ -375,7 +375,8 @@ static void check_backlog(const struct bands_user *u, int64_t end)
     }
     SCENARIO_CHECK(b.lowest_offset <= lowest, "the lowest offset is %" PRId64 ", not %" PRId64,
                    lowest, b.lowest_offset);
-    SCENARIO_CHECK(u->stage->deletes || b.ready + b.scheduled == owed,
+    SCENARIO_CHECK(u->stage->deletes || b.ready + b.scheduled == owed ||
+                       (b.is_unknown && b.ready + b.scheduled > owed),
                    "%" PRId64 " records are left, not %" PRId64 " + %" PRId64, owed, b.ready,
                    b.scheduled);
 }

@@ -136,7 +136,7 @@ struct bands_backlog {
     int64_t
         lowest_offset; /* a lower bound on the offsets of these records, or `end` if there are none */
     bool
-        is_unknown; /* set if the index is behind the reader; `ready` then includes yielded records */
+        is_unknown; /* the index is behind the reader or still being read, so the counts include yielded records */
 };
 /* Counts the reader's backlog. It reads nothing from disk, but takes one step per 4,096 indexed records of the backlog. Do not call it
  * for every request. */

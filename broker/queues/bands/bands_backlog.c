@@ -61,6 +61,7 @@ static void count_skipped(struct counting *c, const struct band_table *t)
             count_exactly(c, b->detail, from, MIN(b->summary.end, at->offset));
         } else {
             count_timed(c, s->count, MAX(s->next.due_ms, b->summary.due_min), b->summary.due_max);
+            c->sum.is_unknown |= s->next.due_ms == 0; /* the block is still being read */
             c->sum.lowest_offset = MIN(c->sum.lowest_offset, from);
         }
     }
@@ -141,7 +142,7 @@ struct bands_backlog bands_backlog(struct bands_reader *r, int64_t end)
         }
     }
     /* Without the index, any record that a band has passed may have been skipped. */
-    c.sum.is_unknown = t == NULL && bands > 1 && bands_position_end(&r->position) > c.floor;
+    c.sum.is_unknown |= t == NULL && bands > 1 && bands_position_end(&r->position) > c.floor;
     count_unindexed(&c, t != NULL ? MAX(offset, t->end) : bands > 1 ? c.floor : offset);
     c.sum.ready_max = c.sum.ready + c.more;
     if (r->ahead != NULL) {
