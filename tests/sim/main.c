@@ -6,6 +6,7 @@
  *     --with A,B  --without C,D|all             forces what a scenario draws by name (everything/world.h)
  *     --events N  [--except A,B]                a scenario gets no further seed once it has had N events, unless
  *                                               its name contains A or B
+ *     --limit SECONDS                           CPU time after which a seed fails (default 120)
  *     --twice                                   runs each seed twice and compares the hashes
  *     -l                                        lists the scenarios
  *
@@ -39,6 +40,7 @@ struct options {
     const char *name_part, *with, *without, *except;
     uint64_t from, count;
     uint64_t events_max; /* a budget that, unlike CPU time, is the same on every machine */
+    long seed_seconds_max;
     bool calm, trace, twice, one, list;
 };
 
@@ -118,7 +120,7 @@ static void run_seed(const struct scenario *s, const struct options *o, uint64_t
                      struct progress *p)
 {
     /* Processor time: a seed never waits, and a busy machine must not fail it. */
-    (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX}, NULL);
+    (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = o->seed_seconds_max}, NULL);
     uint64_t hash = run_once(s, o, seed, p);
     if (o->twice && run_once(s, o, seed, p) != hash) {
         scenario_fail(s->name, 0, "the same seed gave two histories");
@@ -212,6 +214,10 @@ static int option_take(struct options *o, int left, char **words)
     if (strcmp(word, "--events") == 0 && left > 1) {
         o->events_max = strtoull(words[1], NULL, 10);
         return o->events_max > 0 ? 2 : 0;
+    }
+    if (strcmp(word, "--limit") == 0 && left > 1) {
+        o->seed_seconds_max = strtol(words[1], NULL, 10);
+        return o->seed_seconds_max > 0 ? 2 : 0;
     }
     if (strcmp(word, "--except") == 0 && left > 1) {
         o->except = words[1];
@@ -307,6 +313,7 @@ int main(int argc, char **argv)
                         .except = "",
                         .from = 1,
                         .count = 100,
+                        .seed_seconds_max = SEED_SECONDS_MAX,
                         .events_max = UINT64_MAX};
 
     for (int i = 1; i < argc;) {
@@ -316,7 +323,7 @@ int main(int argc, char **argv)
             (void)fprintf(stderr,
                           "usage: weir_sim [name] --seed N | --seeds FROM COUNT"
                           " [--profile swarm|calm] [--with NAMES] [--without NAMES] [--trace] "
-                          "[--events N [--except NAMES]] [--twice] | -l\n");
+                          "[--events N [--except NAMES]] [--limit SECONDS] [--twice] | -l\n");
             return 2;
         }
         i += taken;
