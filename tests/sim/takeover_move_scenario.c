@@ -267,7 +267,10 @@ static void reassign(struct cluster_stage *s, const char *host, const struct scr
 
 SCENARIO(failover_works_after_the_only_replica_has_lost_its_disk, SIM_FEW_SEEDS)
 {
-    struct cluster_stage s = {.run = run, .count = 3};
+    /* At the newest level, the new log begins at a higher term anyway. */
+    static const char *const old_level[] = {"weir.feature.level.max", "4", NULL};
+    struct cluster_stage s = {
+        .run = run, .count = 3, .settings = run->seed % 4 < 2 ? old_level : NULL};
     const int kept = (int)(run->seed % 2); /* broker 0 holds the last grant */
 
     end_stalls(run);
