@@ -383,8 +383,10 @@ static void add_definitions(struct task *t)
     }
     cluster_checkpoint_deinit(&capture->latest);
     mem_free(capture->versions.at);
-    *capture = (struct checkpoint_capture){
-        .latest = r->draft, .versions = {.at = r->versions.at, .len = r->versions.len}};
+    *capture =
+        (struct checkpoint_capture){.with_links = capture->with_links,
+                                    .latest = r->draft,
+                                    .versions = {.at = r->versions.at, .len = r->versions.len}};
     r->versions.at = NULL;
     memset(&r->draft, 0, sizeof(r->draft));
     finish(r, OK);

@@ -4,6 +4,7 @@ import base64
 import pathlib
 import tarfile
 import tempfile
+import time
 
 import certificates
 from ask import Client
@@ -82,6 +83,9 @@ def only_the_metadata_log_has_the_login():
             weir(target.at, "backup", "enable")
             retry(standby.at, "link", "create", "dr", "--source", target.at)
             until(lambda: rows(target.at, "backup", "status")[0]["checkpoint_ms"] and status(standby.at, "dr")["checkpoint_state"] == "following")
+            weir(target.at, "topic", "create", "later")  # later checkpoints must have the link too
+            changed_ms = time.time() * 1000
+            until(lambda: rows(target.at, "backup", "status")[0]["checkpoint_ms"] > changed_ms)
             weir(target.at, "backup", "disable")
             for command in ("link list -o json", "link status old -o json", "export", "consume __audit_log -e"):
                 assert secret not in "".join(weir(target.at, *command.split())), command
