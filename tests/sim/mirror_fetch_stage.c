@@ -14,7 +14,7 @@
 
 enum { POLL_US = 50 * 1000, POLLS_MAX = 4000, WRITE_US = 60 * 1000 * 1000, EARLIEST = -2 };
 
-static uint64_t draw(const struct fetch_stage *s, uint64_t low, uint64_t high)
+uint64_t fetch_stage_draw(const struct fetch_stage *s, uint64_t low, uint64_t high)
 {
     return sim_random_range(s->cluster.random, low, high);
 }
@@ -96,7 +96,7 @@ static bool diverges(const struct source_partition *p, const struct fetch_reques
 static struct bytes records_at(struct fetch_stage *s, const struct source_partition *p,
                                int64_t offset, int32_t bytes_max)
 {
-    int first = mirror_source_find(&p->log, offset), end = first + (int)draw(s, 1, 20);
+    int first = mirror_source_find(&p->log, offset), end = first + (int)fetch_stage_draw(s, 1, 20);
 
     end = MIN(end, p->available);
     for (int i = first + 1; i < end; i++) { /* a scenario may have replaced batches */
@@ -109,7 +109,7 @@ static struct bytes records_at(struct fetch_stage *s, const struct source_partit
     if (all.len == 0) {
         return all;
     }
-    size_t cut = all.len - (size_t)draw(s, 0, BATCH_HEADER_BYTES);
+    size_t cut = all.len - (size_t)fetch_stage_draw(s, 0, BATCH_HEADER_BYTES);
 
     return bytes_slice(all, 0, MAX(MIN(cut, (size_t)bytes_max), p->log.batches[first].bytes.len));
 }
@@ -158,7 +158,7 @@ static void answer_fetch(struct fetch_stage *s, struct source_session *session,
     fetch_response_init(out);
     if (in->session_epoch <= 0) {
         *session = (struct source_session){0};
-    } else if (in->session_epoch != session->epoch || draw(s, 0, 200) == 0) {
+    } else if (in->session_epoch != session->epoch || fetch_stage_draw(s, 0, 200) == 0) {
         out->error_code = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
         return;
     }
@@ -202,7 +202,7 @@ static void answer_query(struct fetch_stage *s, const struct fetch_request *in,
     struct source_partition *p = &s->partitions[in->topics.at[0].partitions.at[0].partition];
     const struct bytes instead = p->instead;
     /* With --accept-loss, three faults in a row would rightly skip the comparison that a scenario expects. */
-    const uint64_t fault = draw(s, s->mirror.accepts_loss ? 3 : 0, 30);
+    const uint64_t fault = fetch_stage_draw(s, s->mirror.accepts_loss ? 3 : 0, 30);
 
     p->instead = BYTES("");
     answer_fetch(s, &(struct source_session){0}, in, out);
@@ -324,7 +324,7 @@ void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run)
     s->client = script_client_begin(&s->cluster);
     s->topic = s->topic != NULL ? s->topic : "copy";
     if (s->replicas == 0) {
-        s->replicas = draw(s, 0, 2) == 0 ? 1 : FETCH_STAGE_BROKERS;
+        s->replicas = fetch_stage_draw(s, 0, 2) == 0 ? 1 : FETCH_STAGE_BROKERS;
     }
     script_create(s->client,
                   &(struct script_topic){s->topic,
@@ -338,10 +338,10 @@ void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run)
         s->partitions[i].start = mirror_source_end(&s->partitions[i].log, 0);
     }
     s->source_id = (struct uuid){{1}};
-    s->has_sessions = draw(s, 0, 3) > 0;
+    s->has_sessions = fetch_stage_draw(s, 0, 3) > 0;
     s->server = (struct server){.host = "10.0.7.1",
                                 .cluster_id = "source",
-                                .version_max = versions[draw(s, 0, 1)],
+                                .version_max = versions[fetch_stage_draw(s, 0, 1)],
                                 .scripts_greeting = true,
                                 .serve = serve,
                                 .context = s};
@@ -438,4 +438,60 @@ void fetch_stage_end(struct fetch_stage *s)
 {
     server_free(&s->server);
     script_client_end(s->client);
+}
+
+/* ---- steps that the scenarios share ---- */
+
+void fetch_stage_write_up_to(struct fetch_stage *s, int count)
+{
+    for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
+        s->partitions[i].available = count;
+    }
+}
+
+void fetch_stage_await_all(struct fetch_stage *s)
+{
+    for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
+        fetch_stage_await_copy(s, i);
+    }
+}
+
+void fetch_stage_break_connections(struct fetch_stage *s)
+{
+    for (int i = 0; i < FETCH_STAGE_BROKERS; i++) {
+        sim_net_reset(s->cluster.brokers[i].machine, s->server.machine);
+    }
+}
+
+struct script_ack fetch_stage_produce(struct fetch_stage *s)
+{
+    struct script_ack ack = {.error = KAFKA_NETWORK_EXCEPTION};
+
+    for (int i = 0; i < FETCH_STAGE_BROKERS && ack.error == KAFKA_NETWORK_EXCEPTION; i++) {
+        ack = script_produce(s->client, script_leader(s->client, s->topic, 0),
+                             &(struct script_batch){s->topic, 0, -1, 10, 1});
+    }
+    return ack;
+}
+
+void fetch_stage_fail_over(struct fetch_stage *s)
+{
+    const int64_t end = mirror_source_end(&s->partitions[0].log, s->partitions[0].available);
+    struct mirror_status status;
+
+    SCENARIO_CHECK(fetch_stage_produce(s).error == KAFKA_POLICY_VIOLATION,
+                   "a mirror takes a producer's batch");
+    s->mirror.state = MIRROR_FAILED_OVER;
+    fetch_stage_write(s);
+    sim_run_for(s->cluster.run->sim, US_PER_S);
+    fetch_stage_write_up_to(s, FETCH_STAGE_BATCHES);
+    sim_run_for(s->cluster.run->sim, US_PER_S);
+    SCENARIO_CHECK(fetch_stage_status(s, 0, &status) && status.is_promoted &&
+                       status.ended_at == end,
+                   "not promoted at offset %" PRId64, end);
+    struct script_ack ack = fetch_stage_produce(s);
+
+    SCENARIO_CHECK(ack.error == KAFKA_NONE && ack.offset >= end &&
+                       ack.offset < end + MIRROR_SOURCE_PRODUCERS,
+                   "the first local record has offset %" PRId64, ack.offset);
 }

@@ -61,3 +61,15 @@ bool fetch_stage_status(struct fetch_stage *s, int32_t partition, struct mirror_
 void fetch_stage_await_copy(struct fetch_stage *s, int32_t partition);
 struct mirror_status fetch_stage_await_stop(struct fetch_stage *s, int32_t partition);
 void fetch_stage_end(struct fetch_stage *s);
+
+uint64_t fetch_stage_draw(const struct fetch_stage *s, uint64_t low, uint64_t high);
+/* Makes this many batches available in each partition of the source. */
+void fetch_stage_write_up_to(struct fetch_stage *s, int count);
+/* Calls fetch_stage_await_copy() for each partition. */
+void fetch_stage_await_all(struct fetch_stage *s);
+/* The source has few connections, and keeps those of a machine that has lost power. */
+void fetch_stage_break_connections(struct fetch_stage *s);
+/* Sends one record to partition 0 of the mirror. */
+struct script_ack fetch_stage_produce(struct fetch_stage *s);
+/* Fails over, and checks that partition 0 becomes writable where its copying ended. */
+void fetch_stage_fail_over(struct fetch_stage *s);
