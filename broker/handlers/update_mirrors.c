@@ -193,6 +193,23 @@ static void put_restore(const struct update *u, const struct update_mirrors_requ
     }
 }
 
+/* Returns the topics that the request would promote. If memory is lacking, change_mirror() promotes none. */
+static struct uuid_array promoted_by(const struct update *u,
+                                     const struct update_mirrors_request *in)
+{
+    struct uuid_array ids = {uuid_array_new(u->rq->arena, in->changes.len).at, 0};
+
+    for (int32_t i = 0; i < in->changes.len && !u->rq->arena->exhausted; i++) {
+        const struct uuid id = in->changes.at[i].topic_id;
+
+        if (in->changes.at[i].state == MIRROR_PROMOTED &&
+            !mirror_is_writable(image_mirror(metadata_draft(u->metadata), id))) {
+            ids.at[ids.len++] = id;
+        }
+    }
+    return ids;
+}
+
 static void decide_update_mirrors(struct metadata *m, struct link_change *c)
 {
     const struct update_mirrors_request *in = c->rq->in;
@@ -219,6 +236,9 @@ static void decide_update_mirrors(struct metadata *m, struct link_change *c)
     if (in->sets_notes && !image_allows(metadata_draft(m), FEATURE_LEVEL_8)) {
         link_change_refuse(c, KAFKA_UNSUPPORTED_VERSION,
                            BYTES("Storing a link's notes needs feature level 8."));
+        return;
+    }
+    if (!link_change_may_promote(m, c, promoted_by(&u, in))) {
         return;
     }
     link.failover_notes = in->sets_notes ? in->failover_notes : link.failover_notes;

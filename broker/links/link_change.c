@@ -6,11 +6,13 @@
 #include "broker/links/link_change.h"
 
 #include "base/err_explain.h"
+#include "base/log.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/link_checkpoints.h"
 #include "broker/links/failover_notes.h"
 #include "broker/links/link_filter.h"
 #include "broker/links/link_steps.h"
+#include "broker/links/replay_search.h"
 #include "broker/links/status_query.h"
 #include "broker/metadata/schema_records.h"
 #include "broker/outbound/outbound_settings.h"
@@ -19,6 +21,8 @@
 #include "protocol/link_notes.h"
 #include "schema/apis.h"
 #include "schema/link_status.h"
+
+#include <stdlib.h>
 
 enum { URL_BYTES_MAX = 2048, RATE_LIMIT_MIN = 1024 };
 
@@ -35,6 +39,7 @@ struct checkpoint_wait {
     struct link_status_response status;
     struct queue_survey survey;
     struct bytes surveyed_topic;
+    struct replay_search replays; /* replaces the survey at lower feature levels */
 };
 
 struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url)
@@ -134,7 +139,7 @@ struct bytes link_check(const struct image *image, const struct link_record *lin
     return arena->exhausted ? BYTES("The broker is out of memory.") : why;
 }
 
-/* ---- waiting until the groups are ready for a failover or a deletion ---- */
+/* ---- waiting until the groups are ready for a failover, a promotion or a deletion ---- */
 
 static void submit(struct link_change *c);
 static void ask_task(struct task *t);
@@ -220,10 +225,24 @@ static void ask_task(struct task *t)
 
 static void start_survey(struct task *t);
 
+static void refuse_replay(struct checkpoint_wait *w)
+{
+    struct link_change *c = w->change;
+
+    link_change_refuse(
+        c, KAFKA_POLICY_VIOLATION,
+        arena_format(c->rq->arena, "Nothing was changed. %s", w->replays.task.failure));
+    request_release(c->rq);
+}
+
 static void survey_again(struct checkpoint_wait *w)
 {
     if (task_time_left_us(&w->task) > APPLY_WAIT_US - SURVEY_WAIT_US &&
         task_retry(&w->task, APPLY_POLL_US, start_survey)) {
+        return;
+    }
+    if (task_failure(&w->replays.task) != NULL) {
+        refuse_replay(w);
         return;
     }
     link_change_refuse(
@@ -246,10 +265,46 @@ static void surveyed(struct task *t)
     }
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+    return uuid_compare(*(const struct uuid *)a, *(const struct uuid *)b);
+}
+
+static bool is_affected(struct replay_search *s, const struct mirror_record *mirror)
+{
+    const struct link_change *c = CONTAINER_OF(s, struct checkpoint_wait, replays)->change;
+
+    if (c->promoted.len > 0) {
+        return bsearch(&mirror->topic_id, c->promoted.at, (size_t)c->promoted.len,
+                       sizeof(*c->promoted.at), compare_ids) != NULL;
+    }
+    return uuid_equal(mirror->link_id, c->link_id) && mirror->state == MIRROR_PROMOTED;
+}
+
+/* A promotion is not retried here, because the task must first check the source again. */
+static void replays_searched(struct task *t)
+{
+    struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, replays.task);
+
+    if (task_failure(t) == NULL) {
+        w->change->settled_version = w->replays.version;
+        submit(w->change);
+    } else if (w->change->promoted.len > 0) {
+        log_warn("a promotion waits", "reason=\"%s\"", t->failure); /* an older task hides it */
+        refuse_replay(w);
+    } else {
+        survey_again(w);
+    }
+}
+
 static void start_survey(struct task *t)
 {
     struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, task);
 
+    if (replay_search_is_needed(t->core->image)) {
+        replay_search_start(&w->replays, t->core, is_affected, replays_searched);
+        return;
+    }
     task_reset(&w->survey.task);
     w->surveyed_topic = OFFSETS_TOPIC;
     w->survey.in =
@@ -263,6 +318,7 @@ static void end_wait(struct request *rq)
 
     task_deinit(&w->task);
     task_deinit(&w->survey.task);
+    replay_search_end(&w->replays);
 }
 
 static void await_checkpoint(struct link_change *c)
@@ -291,9 +347,9 @@ bool link_change_is_settled(const struct metadata *m, struct link_change *c,
     const struct image *image = metadata_draft(m);
 
     c->needs_survey = false;
-    if (!image_allows(image, FEATURE_LEVEL_7) ||
-        image_topic_by_name(image, OFFSETS_TOPIC) == NULL) {
-        return true; /* a broker may lack QueueUse, or there are no groups */
+    c->link_id = link->link_id;
+    if (image_topic_by_name(image, OFFSETS_TOPIC) == NULL) {
+        return true; /* there are no groups */
     }
     for (int32_t i = 0; i < image_record_count(image, RECORDS_MIRROR); i++) {
         const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, i);
@@ -304,6 +360,18 @@ bool link_change_is_settled(const struct metadata *m, struct link_change *c,
     }
     c->is_waiting = c->needs_survey;
     return !c->is_waiting;
+}
+
+bool link_change_may_promote(const struct metadata *m, struct link_change *c,
+                             struct uuid_array topics)
+{
+    if (topics.len == 0 || c->settled_version > 0 || !replay_search_is_needed(metadata_draft(m))) {
+        return true;
+    }
+    qsort(topics.at, (size_t)topics.len, sizeof(*topics.at), compare_ids);
+    c->promoted = topics;
+    c->is_waiting = c->needs_survey = true;
+    return false;
 }
 
 bool link_change_is_applied(const struct metadata *m, struct link_change *c,

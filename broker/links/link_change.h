@@ -20,7 +20,7 @@ struct link_change {
     struct bytes *message;
     int32_t *result_count; /* may be NULL; set to 0 if the change could not be written */
 
-    bool is_waiting; /* set by link_change_is_applied() and link_change_is_settled() */
+    bool is_waiting; /* set by the three checks below that make decide() run again */
 
     /* Private from here on. */
     struct metadata_change change;
@@ -29,6 +29,7 @@ struct link_change {
     int64_t applied_revision;
     bool has_asked, lacks_topics; /* the task has said whether it knows what all groups read */
     bool has_given_up, needs_survey;
+    struct uuid_array promoted; /* the topics that this change would promote, sorted */
     int64_t settled_version; /* the coordinators have applied the promotions before this metadata */
 };
 
@@ -49,6 +50,10 @@ bool link_change_is_applied(const struct metadata *m, struct link_change *c,
  * it would keep that offset, as after a failover. */
 bool link_change_is_settled(const struct metadata *m, struct link_change *c,
                             const struct link_record *link);
+/* The same for the promotion of these topics, which it sorts and keeps. Returns false if an older coordinator could leave a group at a
+ * first offset (replay_search.h). The link's task checks that too, but either of the two may be an older version. */
+bool link_change_may_promote(const struct metadata *m, struct link_change *c,
+                             struct uuid_array topics);
 /* Returns the record of a topic that becomes a mirror of the link with this change. */
 struct mirror_record link_new_mirror(const struct metadata *m, const struct link_record *link,
                                      struct uuid topic_id, struct uuid source_topic_id);

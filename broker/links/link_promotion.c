@@ -248,16 +248,24 @@ bool link_promotion_select_ready(struct link_task *t)
     return has_ready || t->ends_link;
 }
 
-static void note_failure(struct link_task *t, const struct link_step *step, const char *reason)
+void link_promotion_note_wait(struct link_task *t, const char *reason)
 {
     for (int32_t i = 0; i < t->wait_count; i++) {
         struct promotion_wait *w = &t->waits[i];
 
         if (w->message[0] == '\0') {
-            wait_for(w, "The step '%s' must succeed or be skipped. %s", step->name, reason);
+            wait_for(w, "%s", reason);
             memcpy(w->last_failure, w->message, sizeof(w->message));
         }
     }
+}
+
+static void note_failure(struct link_task *t, const struct link_step *step, const char *reason)
+{
+    struct promotion_wait w;
+
+    wait_for(&w, "The step '%s' must succeed or be skipped. %s", step->name, reason);
+    link_promotion_note_wait(t, w.message);
 }
 
 void link_promotion_note_failed_step(struct link_task *t)

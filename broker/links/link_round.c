@@ -62,6 +62,7 @@ void link_round_enter(struct link_round *r, enum round_state state)
                                                                      "storing-notes",
                                                                      "listing-ends",
                                                                      "running-final-steps",
+                                                                     "searching-replays",
                                                                      "confirming-ends",
                                                                      "storing",
                                                                      "fetching-checkpoint"};

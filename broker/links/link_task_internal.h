@@ -9,6 +9,7 @@
 #pragma once
 
 #include "broker/links/link_steps.h"
+#include "broker/links/replay_search.h"
 #include "broker/links/source_query.h"
 #include "broker/links/status_query.h"
 #include "schema/update_mirrors.h"
@@ -16,7 +17,7 @@
 enum {
     LINK_SOON_US = 20 * 1000,      /* the pause after a change, for the leaders to follow it */
     LINK_PROGRESS_US = 250 * 1000, /* the pause between the rounds of a promotion */
-    LINK_WAIT_TEXT_BYTES = 320,
+    LINK_WAIT_TEXT_BYTES = 512,
 };
 
 /* A pause that lasts until link_round_wake() is called. */
@@ -34,6 +35,7 @@ enum round_state {
     ROUND_STORING_NOTES,
     ROUND_LISTING_ENDS, /* a source round gets here only during a promotion */
     ROUND_RUNNING_FINAL_STEPS,
+    ROUND_SEARCHING_REPLAYS,
     ROUND_CONFIRMING_ENDS,
     ROUND_STORING,
     ROUND_FETCHING_CHECKPOINT,
@@ -94,6 +96,7 @@ struct link_task {
 
     struct promotion_wait *waits; /* sorted by topic id */
     int32_t wait_count;
+    struct replay_search replays;
     bool ends_link; /* this round completes the promotion of all topics */
 };
 
@@ -139,6 +142,8 @@ bool link_discovery_finish(struct link_task *t);
 bool link_promotion_select(struct link_task *t);
 /* Leaves only the ready topics selected. Returns true if there is something to promote, or the link can end. */
 bool link_promotion_select_ready(struct link_task *t);
+/* Reports what the ready topics wait for. */
+void link_promotion_note_wait(struct link_task *t, const char *reason);
 /* Reports that the ready topics wait for the step that has failed. */
 void link_promotion_note_failed_step(struct link_task *t);
 /* Reports that the ready topics wait for a last checkpoint. */

@@ -176,6 +176,8 @@ static void notes_stored(struct task *task);
 static void ends_listed(struct source_query *q);
 static void await_checkpoint(struct task *task);
 static void final_steps_ended(struct link_steps *steps);
+static void replays_searched(struct task *task);
+static void confirm_ends(struct link_task *t);
 static void ends_confirmed(struct source_query *q);
 static void promotion_stored(struct task *task);
 
@@ -327,6 +329,16 @@ static void await_checkpoint(struct task *task)
     }
 }
 
+static bool is_being_promoted(struct replay_search *s, const struct mirror_record *mirror)
+{
+    struct link_task *t = CONTAINER_OF(s, struct link_task, replays);
+    const struct image_topic *topic = image_topic_by_id(t->source_round.image, mirror->topic_id);
+    const struct source_topic *source =
+        topic == NULL ? NULL : source_topic_named(&t->query, topic->name);
+
+    return source != NULL && source->is_selected && uuid_equal(mirror->link_id, t->link_id);
+}
+
 static void final_steps_ended(struct link_steps *steps)
 {
     struct link_task *t = CONTAINER_OF(steps, struct link_task, steps);
@@ -337,6 +349,29 @@ static void final_steps_ended(struct link_steps *steps)
         source_round_end(t, MIN(t->interval_us, (uint64_t)RETRY_US));
         return;
     }
+    if (!replay_search_is_needed(t->source_round.image)) {
+        confirm_ends(t);
+        return;
+    }
+    link_round_enter(&t->source_round, ROUND_SEARCHING_REPLAYS);
+    replay_search_start(&t->replays, t->core, is_being_promoted, replays_searched);
+}
+
+static void replays_searched(struct task *task)
+{
+    struct link_task *t = CONTAINER_OF(task, struct link_task, replays.task);
+
+    ASSERT(t->source_round.state == ROUND_SEARCHING_REPLAYS);
+    if (task_failure(task) != NULL) {
+        link_promotion_note_wait(t, task->failure);
+        source_round_end(t, MIN(t->interval_us, (uint64_t)RETRY_US));
+        return;
+    }
+    confirm_ends(t);
+}
+
+static void confirm_ends(struct link_task *t)
+{
     link_round_enter(&t->source_round, ROUND_CONFIRMING_ENDS);
     source_list_offsets(&t->query, SOURCE_END);
     source_query_wait(&t->query, ends_confirmed);
@@ -367,6 +402,7 @@ void source_round_end(struct link_task *t, uint64_t pause_us)
 {
     t->standby->final_us = 0;
     link_steps_cancel(&t->steps);
+    replay_search_end(&t->replays);
     source_query_cancel(&t->query);
     link_filter_deinit(&t->filter);
     step_report_deinit(&t->topics_draft);

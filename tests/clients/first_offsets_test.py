@@ -5,6 +5,7 @@
 """
 import contextlib
 import os
+import re
 import sys
 import time
 
@@ -159,13 +160,48 @@ def a_failed_last_round_keeps_them():
         until(lambda: attempt(west.at, "consume", "dlq.mailers", "-e", "-o", "json").stdout.count("may have processed it") == 2)
 
 
-def a_promotion_deletes_them_at_level_6():
+def advice_in(text):
+    """Returns the arguments of the last `weir group seek` in the text."""
+    return "".join(re.findall(r"`weir (group seek [^`]*)`", text or "")[-1:]).split()
+
+
+def wait_of(west):
+    return mirror(west.at, "dr", "orders")["message"]
+
+
+def follow_advice(west, read):
+    """Promotes, and sets the offsets of the two groups as read() advises."""
+    weir(west.at, *PROMOTE, "--wait", "0")
+    followed = []
+    for _ in range(2):
+        followed = until(lambda old=followed: (new := advice_in(read())) != old and new, "the advice")
+        assert mirror(west.at, "dr", "orders")["state"] == "promoting"
+        retry(west.at, *followed, "--yes")
+    weir(west.at, *PROMOTE)
+    retry(west.at, "produce", "orders", "new", "-p", "2")  # reading this record is no replay
+    weir(west.at, *DELETE)
+
+
+def a_promotion_waits_for_the_upgrade():
     with regions("weir.feature.level.max=6") as (east, west):
         leave_uncommitted(east)
         link(west, east)
         until(lambda: skip_nothing(west))
+        weir(west.at, *PROMOTE, "--wait", "0")
+        until(lambda: advice_in(wait_of(west)))
+        west.set("weir.feature.level.max=8")
+        restart(west)
         weir(west.at, *PROMOTE)
         assert (offsets(west, "classic"), offsets(west, "modern")) == ({0: 1}, {})
+
+
+def a_promotion_waits_for_a_seek():
+    with regions("weir.feature.level.max=7") as (east, west):
+        leave_uncommitted(east)
+        link(west, east)
+        until(lambda: skip_nothing(west))
+        follow_advice(west, lambda: wait_of(west))
+        assert offsets(west, "classic") == offsets(west, "modern") == {0: 1, 1: 1}
 
 
 def a_stopped_group_is_named():
@@ -190,7 +226,8 @@ def main():
     if obstacle:
         tests.skip("a full disk", obstacle)
     for test in (a_failover_follows_the_log_start, retention_pauses_after_a_failover, a_failed_last_round_keeps_them,
-                 a_promotion_deletes_them_at_level_6, a_stopped_group_is_named, a_leader_gives_its_log_start_only_after_the_failover,
+                 a_promotion_waits_for_the_upgrade, a_promotion_waits_for_a_seek, a_stopped_group_is_named,
+                 a_leader_gives_its_log_start_only_after_the_failover,
                  a_deletion_waits_for_the_promotion, *(() if obstacle else (a_full_disk_ends_the_pause,))):
         if wanted in test.__name__:
             tests.test(test)

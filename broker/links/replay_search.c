@@ -1,0 +1,287 @@
+/* broker/links/replay_search.c: lists the groups of each coordinator, and reads their offsets a page at a time.
+ *
+ * It sends only Kafka's requests, which every version serves. A broker does not list the groups that have just moved away, so it
+ * confirms its leader epochs afterwards.
+ */
+#include "broker/links/replay_search.h"
+
+#include "broker/image/internal_topics.h"
+#include "broker/links/link_steps.h"
+#include "protocol/first_offsets.h"
+#include "schema/apis.h"
+
+enum { PAGE_GROUPS = 16, FOUND_BYTES_MAX = 40, CALL_US = 3 * US_PER_S, AT_LATEST = -1 };
+
+static task_step next_node, next_page, next_offset;
+
+static struct replay_search *search_of(struct task *t)
+{
+    return CONTAINER_OF(t, struct replay_search, task);
+}
+
+static void give_up(struct task *t)
+{
+    task_fail(t,
+              "The link cannot tell whether a group would read old records again, because a group "
+              "coordinator or a partition is unavailable. See `weir cluster health`.");
+    search_of(t)->done(t);
+}
+
+static void call_failed(struct task *t, task_step *next)
+{
+    (void)next;
+    give_up(t);
+}
+
+static void list_ends(struct replay_search *s, struct task_target to,
+                      struct list_offsets_request_topic topic, task_step *next)
+{
+    const struct list_offsets_request in = {.replica_id = -1, .topics = {&topic, 1}};
+
+    for (int32_t i = 0; i < topic.partitions.len; i++) {
+        topic.partitions.at[i].timestamp = AT_LATEST;
+        topic.partitions.at[i].weir_time_of_offset = -1;
+    }
+    task_call(&s->task,
+              (struct task_call){.to = to,
+                                 .api = API_LIST_OFFSETS,
+                                 .in = &in,
+                                 .out = &s->ends,
+                                 .arena = &s->page,
+                                 .timeout_us = CALL_US},
+              next);
+}
+
+static bool has_ends(const struct replay_search *s)
+{
+    bool has_all = s->ends.topics.len == 1 && s->ends.topics.at->partitions.len > 0;
+
+    for (int32_t i = 0; has_all && i < s->ends.topics.at->partitions.len; i++) {
+        has_all = s->ends.topics.at->partitions.at[i].error_code == KAFKA_NONE;
+    }
+    return has_all;
+}
+
+/* ---- the offsets of a page ---- */
+
+static const struct offset_fetch_response_group_topic *current_topic(const struct replay_search *s)
+{
+    return &s->fetched.groups.at[s->group].topics.at[s->topic];
+}
+
+/* An offset at the end, as in an empty partition, repeats nothing. */
+static void compare(struct replay_search *s, int64_t end)
+{
+    const struct offset_fetch_response_group_partition *p =
+        &current_topic(s)->partitions.at[s->partition];
+
+    if (p->committed_offset < end) {
+        s->found = arena_format(&s->page, "%.*s,%d", BYTES_ARG(s->found), p->partition_index);
+    }
+}
+
+static void end_listed(struct task *t)
+{
+    struct replay_search *s = search_of(t);
+
+    if (!has_ends(s)) {
+        give_up(t);
+        return;
+    }
+    compare(s, s->ends.topics.at->partitions.at->offset);
+    s->partition++;
+    next_offset(t);
+}
+
+/* Returns false if the search waits or has ended. */
+static bool search_topic(struct replay_search *s, const struct mirror_record *mirror,
+                         struct bytes name)
+{
+    const struct offset_fetch_response_group_partitions all = current_topic(s)->partitions;
+
+    for (; s->partition < all.len && s->found.len < FOUND_BYTES_MAX && !s->page.exhausted;
+         s->partition++) {
+        const struct offset_fetch_response_group_partition *p = &all.at[s->partition];
+
+        if (p->error_code != KAFKA_NONE || p->partition_index < 0) {
+            give_up(&s->task);
+            return false;
+        }
+        if (!bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
+            continue;
+        }
+        const int64_t copied_end = mirror_partition_offsets(mirror, p->partition_index).end_offset;
+
+        if (mirror->state != MIRROR_PROMOTED || copied_end < 0) {
+            struct list_offsets_request_partition one = {.partition_index = p->partition_index,
+                                                         .current_leader_epoch = -1};
+
+            list_ends(s, task_leader(mirror->topic_id, p->partition_index),
+                      (struct list_offsets_request_topic){.name = name, .partitions = {&one, 1}},
+                      end_listed);
+            return false;
+        }
+        compare(s, copied_end);
+    }
+    if (s->page.exhausted) {
+        task_fail(&s->task, STEP_NO_MEMORY);
+    } else if (s->found.len > 0) {
+        task_fail(&s->task,
+                  "A group without a commit could read old records again. Finish the upgrade to "
+                  "feature level 8, or choose its position on this cluster: `weir group seek %.*s "
+                  "--topic %.*s -p %.*s --to end`.",
+                  SOURCE_TEXT(s->fetched.groups.at[s->group].group_id), BYTES_ARG(name),
+                  BYTES_ARG(bytes_slice(s->found, 1, s->found.len)));
+    } else {
+        return true;
+    }
+    s->done(&s->task);
+    return false;
+}
+
+static void next_offset(struct task *t)
+{
+    struct replay_search *s = search_of(t);
+
+    for (; s->group < s->fetched.groups.len; s->group++, s->topic = 0) {
+        const struct offset_fetch_response_group *g = &s->fetched.groups.at[s->group];
+
+        if (g->error_code != KAFKA_NONE && g->error_code != KAFKA_GROUP_ID_NOT_FOUND) {
+            give_up(t);
+            return;
+        }
+        for (; s->topic < g->topics.len; s->topic++, s->partition = 0, s->found = BYTES("")) {
+            const struct uuid id = current_topic(s)->topic_id;
+            const struct image_topic *topic = image_topic_by_id(t->core->image, id);
+            const struct mirror_record *mirror = image_mirror(t->core->image, id);
+
+            if (topic != NULL && mirror != NULL && s->covers(s, mirror) &&
+                !search_topic(s, mirror, topic->name)) {
+                return;
+            }
+        }
+    }
+    next_page(t);
+}
+
+/* ---- the coordinators ---- */
+
+static void node_confirmed(struct task *t)
+{
+    (has_ends(search_of(t)) ? next_node : give_up)(t);
+}
+
+static void confirm_node(struct replay_search *s)
+{
+    struct list_offsets_request_partitions led = {
+        list_offsets_request_partitions_new(s->task.arena, s->coordinator_count).at, 0};
+
+    for (int32_t i = 0; i < s->coordinator_count && !s->task.arena->exhausted; i++) {
+        if (s->coordinators[i].broker == s->node) {
+            s->coordinators[i].broker = -1;
+            led.at[led.len].partition_index = i;
+            led.at[led.len++].current_leader_epoch = s->coordinators[i].epoch;
+        }
+    }
+    list_ends(s, task_node(s->node),
+              (struct list_offsets_request_topic){.name = OFFSETS_TOPIC, .partitions = led},
+              node_confirmed);
+}
+
+static void next_page(struct task *t)
+{
+    struct replay_search *s = search_of(t);
+    struct offset_fetch_request_group groups[PAGE_GROUPS];
+    struct offset_fetch_request in;
+
+    arena_reset(&s->page);
+    if (s->listed.groups.len <= 0) {
+        confirm_node(s);
+        return;
+    }
+    offset_fetch_request_init(&in);
+    in.groups = (struct offset_fetch_request_groups){groups, 0};
+    while (in.groups.len < PAGE_GROUPS && s->listed.groups.len > 0) {
+        groups[in.groups.len++] = (struct offset_fetch_request_group){
+            .group_id = s->listed.groups.at[--s->listed.groups.len].group_id,
+            .member_epoch = -1,
+            .topics.len = -1};
+    }
+    s->group = 0;
+    task_call(t,
+              (struct task_call){.to = task_node(s->node),
+                                 .api = API_OFFSET_FETCH,
+                                 .in = &in,
+                                 .out = &s->fetched,
+                                 .arena = &s->page,
+                                 .timeout_us = CALL_US},
+              next_offset);
+}
+
+static void groups_listed(struct task *t)
+{
+    (search_of(t)->listed.error_code == KAFKA_NONE ? next_page : give_up)(t);
+}
+
+static void next_node(struct task *t)
+{
+    struct replay_search *s = search_of(t);
+    struct list_groups_request in;
+
+    s->node = -1;
+    for (int32_t i = 0; s->node < 0 && i < s->coordinator_count; i++) {
+        s->node = s->coordinators[i].broker;
+    }
+    if (s->node < 0) {
+        s->done(t);
+        return;
+    }
+    list_groups_request_init(&in);
+    task_call(t,
+              (struct task_call){.to = task_node(s->node),
+                                 .api = API_LIST_GROUPS,
+                                 .in = &in,
+                                 .out = &s->listed,
+                                 .timeout_us = CALL_US},
+              groups_listed);
+}
+
+static void synced(struct task *t)
+{
+    struct replay_search *s = search_of(t);
+    const struct image_topic *offsets = image_topic_by_name(t->core->image, OFFSETS_TOPIC);
+
+    s->version = image_version(t->core->image);
+    s->coordinator_count = offsets == NULL ? 0 : offsets->partition_count;
+    s->coordinators = ARENA_ARRAY(t->arena, struct leader, s->coordinator_count);
+    for (int32_t i = 0; i < s->coordinator_count; i++) {
+        const struct leader leader = leader_of(offsets, i);
+
+        if (s->coordinators == NULL || leader.broker < 0) {
+            give_up(t);
+            return;
+        }
+        s->coordinators[i] = leader;
+    }
+    next_node(t);
+}
+
+void replay_search_start(struct replay_search *s, struct core *c, replay_filter *covers,
+                         task_step *done)
+{
+    replay_search_end(s);
+    *s = (struct replay_search){.covers = covers, .done = done, .found = BYTES("")};
+    arena_init(&s->page, link_arena_bytes_max(c));
+    task_init(&s->task, c, link_arena_bytes_max(c));
+    s->task.on_error = call_failed;
+    task_sync_metadata(&s->task, CALL_US, synced);
+}
+
+void replay_search_end(struct replay_search *s)
+{
+    if (s->done != NULL) {
+        task_deinit(&s->task);
+        arena_deinit(&s->page);
+        s->done = NULL;
+    }
+}

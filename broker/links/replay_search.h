@@ -1,0 +1,45 @@
+/* broker/links/replay_search.h: finds the first offsets (protocol/first_offsets.h) from which a group would read copied records.
+ *
+ * Below feature level 8 any coordinator may be, or may be replaced by, a version that keeps them after a promotion. A promotion and the
+ * deletion of a link therefore need a search that finds none. It changes nothing, so a failover still has all offsets. Any core.
+ */
+#pragma once
+
+#include "broker/calls/task.h"
+#include "broker/image/cluster_links.h"
+#include "broker/image/features.h"
+#include "broker/image/leaders.h"
+#include "schema/list_groups.h"
+#include "schema/list_offsets.h"
+#include "schema/offset_fetch.h"
+
+struct replay_search;
+typedef bool replay_filter(struct replay_search *s, const struct mirror_record *mirror);
+
+struct replay_search {
+    struct task task; /* its failure is the result: what stands in the way, and what to do */
+    int64_t version;  /* of the metadata with which the search began */
+
+    /* Private. */
+    replay_filter *covers;
+    task_step *done;
+    struct leader *coordinators; /* by partition; the broker is -1 once it has been searched */
+    int32_t coordinator_count, node;
+    struct list_groups_response listed; /* the node's groups that are not fetched yet */
+    struct arena page;                  /* has the rest */
+    struct offset_fetch_response fetched;
+    int32_t group, topic, partition; /* the place in `fetched` */
+    struct list_offsets_response ends;
+    struct bytes found; /* the topic's partitions, each after a comma */
+};
+
+static inline bool replay_search_is_needed(const struct image *image)
+{
+    return !image_allows(image, FEATURE_LEVEL_8);
+}
+
+/* Searches the offsets of the mirrors that covers() accepts, and calls done() later. `s` must be zeroed, or have been started before. */
+void replay_search_start(struct replay_search *s, struct core *c, replay_filter *covers,
+                         task_step *done);
+/* Cancels the search and frees its memory. May be repeated, and called on a zeroed search. */
+void replay_search_end(struct replay_search *s);
