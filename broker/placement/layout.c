@@ -157,7 +157,8 @@ static void add_disk(struct layout_node *n, const struct planner_node *in)
 }
 
 /* If every disk is above the limit, as on a developer's machine, no node is a better place than another. Replicas may then use 1 % of
- * the space that other files leave, so that a cluster with little data can still change. */
+ * the space that other files leave, so that a cluster with little data can still change. A disk that has not been reported yet
+ * is not known to be a better place. */
 static void set_levels(struct layout *l)
 {
     int32_t percent = l->in->disk_limit_percent;
@@ -166,7 +167,8 @@ static void set_levels(struct layout *l)
     for (uint64_t rest = l->up; rest != 0;) {
         const struct layout_node *n = &l->nodes[node_take(&rest)];
 
-        all_full = all_full && n->used > n->capacity / 100 * percent;
+        all_full =
+            all_full && (n->capacity == PLANNER_UNKNOWN || n->used > n->capacity / 100 * percent);
     }
     for (struct layout_node *n = l->nodes; n < l->nodes + l->node_count; n++) {
         int64_t other = MAX(n->used - n->replica_bytes, 0), limit = n->capacity / 100 * percent;

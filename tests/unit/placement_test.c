@@ -283,3 +283,38 @@ TEST(new_partitions_follow_the_sizes_of_the_disks_and_avoid_a_full_one)
     CHECK_EQ(choose(arena, p)[0].len, 3);
     image_unref(p.context.image);
 }
+
+TEST(a_new_cluster_on_mostly_full_disks_places_evenly_before_all_disks_are_reported)
+{
+    static const struct given brokers[3] = {{NULL, false}};
+    const struct image *i = world(brokers, 3);
+
+    for (int32_t reported = 0; reported <= 3; reported++) {
+        const struct disk_reports disks = {reported,
+                                           {{1, 1000, 150}, {2, 1000, 150}, {3, 1000, 150}}};
+        const struct placement p = {
+            .context.image = i, .context.disks = &disks, .added = 6, .factor = 1};
+        const struct int32_array *rows = choose(arena, p);
+        int32_t counts[4] = {0};
+
+        for (int n = 0; n < p.added; n++) {
+            counts[rows[n].at[0]]++;
+        }
+        CHECK_SAYS(counts[1] == 2 && counts[2] == 2, "%d disks reported", reported);
+    }
+    image_unref(i);
+}
+
+TEST(a_nearly_exhausted_disk_is_avoided_even_if_no_other_is_reported)
+{
+    static const struct given brokers[3] = {{NULL, false}};
+    static const struct disk_reports disks = {1, {{1, 1000, 10}}};
+    const struct placement p = {
+        .context.image = world(brokers, 3), .context.disks = &disks, .added = 6, .factor = 1};
+    const struct int32_array *rows = choose(arena, p);
+
+    for (int n = 0; n < p.added; n++) {
+        CHECK(rows[n].at[0] != 1);
+    }
+    image_unref(p.context.image);
+}
