@@ -172,6 +172,18 @@ def ids_outlive_their_records(node):
         assert next_offsets(member) == [offset + 2]
 
 
+def lost_ids_are_reported(node):
+    message = "the index files of a queue are damaged or missing"
+    ids_outlive_their_records(node)
+    assert message not in node.log_of_this_start()
+    node.stop()
+    os.truncate(min(glob.glob(f"{node.data}/data/topics/trimmed/*/*.lanes")), 1)
+    node.start()
+    weir(node.at, "produce", "trimmed", "next")
+    until(lambda: message in node.log_of_this_start(), "the report")
+    assert "topic=trimmed partition=0 from=0 to=3 do=" in node.log_of_this_start()
+
+
 def only_a_purge_drops_scheduled_jobs(node):
     def scheduled(queue):
         return rows(node.at, "share", "status", queue)[0]["scheduled"]
@@ -189,7 +201,8 @@ def main():
     tests = Tests()
     for test in (invalid_headers_and_settings_are_refused_by_name, the_state_topic_keeps_its_number_of_partitions,
                  a_high_priority_overtakes_the_backlog, delayed_records_cost_no_memory_and_hold_nothing_up,
-                 duplicates_are_skipped_after_a_crash_too, ids_outlive_their_records, only_a_purge_drops_scheduled_jobs):
+                 duplicates_are_skipped_after_a_crash_too, ids_outlive_their_records, lost_ids_are_reported,
+                 only_a_purge_drops_scheduled_jobs):
         with Node() as node:
             tests.test(test, node)
     tests.end()

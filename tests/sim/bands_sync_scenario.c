@@ -130,3 +130,81 @@ SCENARIO(bands_load_no_block_after_its_failed_sync, SIM_FEW_SEEDS)
     bands_stage_run_for(&s, 2ULL * SECOND_US);
     trim_after_failed_syncs(&s, true);
 }
+
+static void kill_and_restart(struct bands_stage *s)
+{
+    struct sim_node *machine = s->cluster.brokers[0].machine;
+
+    sim_node_kill(machine);
+    cluster_stage_down(&s->cluster, 0);
+    sim_disk_faults_clear(sim_node_disk(machine));
+    (void)sim_node_restart(machine);
+    (void)cluster_stage_up(&s->cluster, 0);
+}
+
+static void fail_index_from(const struct bands_stage *s, enum sim_disk_op op, uint64_t nth,
+                            enum err e)
+{
+    sim_disk_fault_add(
+        sim_node_disk(s->cluster.brokers[0].machine),
+        &(struct sim_disk_fault){
+            .op = op, .path_part = ".lanes", .nth = nth, .for_ever = true, .err = e});
+}
+
+/* The block stays in the page cache, as it does if the process dies right after the sync. */
+SCENARIO(bands_trust_no_block_that_only_the_page_cache_has, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = bands_stage_of(run, 1);
+
+    s.takes = false;
+    bands_stage_begin(&s, DEDUP);
+    fail_index_syncs(&s);
+    fail_index_from(&s, SIM_DISK_TRUNCATE, 2, ERR_IO);
+    bands_stage_run_for(&s, 2ULL * SECOND_US);
+    (void)bands_stage_trim(&s, 0);
+    kill_and_restart(&s);
+    sim_run_for(run->sim, 2ULL * SECOND_US);
+    cut_power_after_trim(&s);
+}
+
+/* Deleting records must still free a full disk after a restart. */
+SCENARIO(bands_copy_no_file_that_is_known_to_be_durable, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = bands_stage_of(run, 1);
+
+    s.takes = false;
+    bands_stage_begin(&s, DEDUP);
+    bands_stage_run_for(&s, 2ULL * SECOND_US);
+    sim_run_for(run->sim, SECOND_US);
+    SCENARIO_CHECK(bands_stage_trim(&s, 0) == KAFKA_NONE, "the first trim has failed");
+    kill_and_restart(&s);
+    struct sim_disk *disk = sim_node_disk(s.cluster.brokers[0].machine);
+
+    sim_disk_fault_add(
+        disk, &(struct sim_disk_fault){
+                  .op = SIM_DISK_WRITE, .path_part = ".lanes.new", .nth = 1, .err = ERR_NOSPACE});
+    sim_run_for(run->sim, 2ULL * SECOND_US);
+    SCENARIO_CHECK(sim_disk_fault_count(disk) == 0, "a durable file was copied");
+    cut_power_after_trim(&s);
+}
+
+SCENARIO(bands_keep_records_while_a_copy_has_no_room, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = bands_stage_of(run, 1);
+
+    begin_without_ids(&s);
+    fail_index_from(&s, SIM_DISK_WRITE, 1 + run->seed % 2, ERR_NOSPACE);
+    enable_ids(&s);
+    trim_after_failed_syncs(&s, run->seed % 4 < 2);
+}
+
+SCENARIO(bands_rebuild_a_file_that_cannot_be_copied, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = bands_stage_of(run, 1);
+
+    begin_without_ids(&s);
+    fail_index_from(&s, SIM_DISK_READ, 1, ERR_IO);
+    enable_ids(&s);
+    sim_disk_faults_clear(sim_node_disk(s.cluster.brokers[0].machine));
+    cut_power_after_trim(&s);
+}

@@ -5,6 +5,7 @@
 #include "broker/queues/bands/band_files.h"
 
 #include "base/crc32c.h"
+#include "base/durable_file.h"
 #include "base/mem.h"
 #include "broker/queues/bands/band_room.h"
 #include "protocol/wire.h"
@@ -14,12 +15,19 @@
 
 #define SUFFIX   ".lanes"
 #define OUTCOMES "outcomes"
+#define SYNCED   "synced"
+#define COPY     "copy" SUFFIX ".new"
 
-enum { NAMES_BYTES_MAX = 64 << 20, NAME_DIGITS = 20, REWRITE_BYTES = 8 << 10 };
+enum { NAMES_BYTES_MAX = 64 << 20, NAME_DIGITS = 20 };
 
 static void path_of(const char *dir, int64_t file, char out[ENV_PATH_BYTES])
 {
     (void)snprintf(out, ENV_PATH_BYTES, "%.900s/%020" PRId64 SUFFIX, dir, file);
+}
+
+static void path_of_name(const char *dir, const char *name, char out[ENV_PATH_BYTES])
+{
+    (void)snprintf(out, ENV_PATH_BYTES, "%.900s/%.40s", dir, name);
 }
 
 /* Returns the offset in the name of the next index file in a directory listing, or -1 if no index file is left. */
@@ -55,15 +63,36 @@ static enum err remove_file(struct env *env, const char *dir, int64_t file)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+static bool is_listed(const struct buf *names, const char *name)
+{
+    for (size_t at = 0; at < names->len; at += strlen((const char *)names->at + at) + 1) {
+        if (strcmp((const char *)names->at + at, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum err remove_name(struct env *env, const char *dir, const char *name)
+{
+    char path[ENV_PATH_BYTES];
+
+    path_of_name(dir, name, path);
+    enum err e = env_unlink(env, path);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err band_files_remove(struct env *env, const char *dir, int64_t offset)
 {
     struct buf names;
     size_t at = 0;
+    int64_t file = -1;
     enum err e = list_files(env, dir, &names);
 
-    for (int64_t file; e == OK && (file = next_file(&names, &at)) >= 0 && file < offset;) {
+    while (e == OK && (file = next_file(&names, &at)) >= 0 && file < offset) {
         e = remove_file(env, dir, file);
     }
+    e = e == OK && file < 0 && is_listed(&names, SYNCED) ? remove_name(env, dir, SYNCED) : e;
     buf_deinit(&names);
     return e;
 }
@@ -77,7 +106,8 @@ enum err band_files_write(struct env *env, const char *dir, struct band_place pl
 
     path_of(dir, place.file, path);
     TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
-    enum err e = place.position == 0 ? env_truncate(env, file, 0) : OK;
+    /* A retry must not reuse the disk blocks of a failed attempt. */
+    enum err e = place.position == 0 || syncs ? env_truncate(env, file, place.position) : OK;
     e = e == OK ? env_write(env, file, &slice, 1, place.position) : e;
     e = e == OK && syncs ? env_sync(env, file) : e;
     if (e != OK) { /* the block may stay readable, although no later sync would store it */
@@ -85,51 +115,6 @@ enum err band_files_write(struct env *env, const char *dir, struct band_place pl
     }
     (void)env_close(env, file);
     return e == OK && syncs && place.position == 0 ? plog_task_sync_names(env, dir) : e;
-}
-
-/* The kernel does not retry the pages of a failed sync, unless they are written again. */
-static enum err rewrite(struct env *env, int file)
-{
-    uint8_t bytes[REWRITE_BYTES];
-    size_t got = 0;
-
-    for (uint64_t position = 0;; position += got) {
-        const enum err e = env_read(env, file, bytes, sizeof(bytes), position, &got);
-
-        if (e != OK || got == 0) {
-            return e;
-        }
-        TRY(env_write(env, file, &(struct env_slice){bytes, got}, 1, position));
-    }
-}
-
-static enum err sync_file(struct env *env, const char *dir, int64_t name, bool rewrites)
-{
-    char path[ENV_PATH_BYTES];
-    int file;
-
-    path_of(dir, name, path);
-    TRY(env_open(env, path, ENV_OPEN_WRITE, &file));
-    enum err e = rewrites ? rewrite(env, file) : OK;
-
-    if (e == OK && (e = env_sync(env, file)) != OK) {
-        (void)rewrite(env, file); /* for the next process, which will not know of the failure */
-    }
-    (void)env_close(env, file);
-    return e;
-}
-
-enum err band_files_sync(struct env *env, const char *dir, bool rewrites)
-{
-    struct buf names;
-    size_t at = 0;
-    enum err e = list_files(env, dir, &names);
-
-    for (int64_t file; e == OK && (file = next_file(&names, &at)) >= 0;) {
-        e = sync_file(env, dir, file, rewrites);
-    }
-    buf_deinit(&names);
-    return e == OK ? plog_task_sync_names(env, dir) : e;
 }
 
 static enum err read_block(struct env *env, int file, struct band_place place,
@@ -199,45 +184,153 @@ enum err band_files_look_up(struct env *env, const char *dir, struct band_lookup
     return OK;
 }
 
-/* ---- the used end: 8 bytes and their CRC-32C, big-endian ---- */
+/* ---- syncing ---- */
 
-enum { END_BYTES = 8, OUTCOMES_BYTES = END_BYTES + 4 };
+struct file_copy {
+    struct env *env;
+    int source;
+    struct band_sync *sync;
+    uint8_t *block; /* BAND_BLOCK_BYTES_MAX */
+};
+
+/* Reads and validates a block, because the page cache may have dropped it since the load. Sets *bytes to 0 at the end of the file. */
+static enum err read_for_copy(const struct file_copy *c, uint64_t position, size_t *bytes,
+                              struct band_summary *summary)
+{
+    struct band_detail *detail = NULL;
+
+    TRY(env_read(c->env, c->source, c->block, BAND_BLOCK_HEAD_BYTES, position, bytes));
+    if (*bytes == 0) {
+        return OK;
+    }
+    const size_t size = *bytes < BAND_BLOCK_HEAD_BYTES ? 0 : band_block_size(c->block);
+
+    if (size == 0) {
+        return ERR_CORRUPT;
+    }
+    TRY(env_read(c->env, c->source, c->block, size, position, bytes));
+    TRY(band_block_decode((struct bytes){c->block, *bytes}, summary, &detail));
+    band_detail_free(detail);
+    return summary->after <= MAX(c->sync->synced.end, c->sync->log_start) ? OK : ERR_CORRUPT;
+}
+
+static enum err copy_blocks(void *context, int target)
+{
+    const struct file_copy *c = context;
+    struct band_summary summary = {0};
+    size_t bytes = 0;
+
+    for (uint64_t position = 0; summary.end < c->sync->written_end; position += bytes) {
+        const enum err e = read_for_copy(c, position, &bytes, &summary);
+
+        if (e == ERR_CORRUPT || e == ERR_IO) {
+            return fail(ERR_CORRUPT, "a file of the queue index is corrupt or unreadable");
+        }
+        if (e != OK || bytes == 0) {
+            return e;
+        }
+        TRY(env_write(c->env, target, &(struct env_slice){c->block, bytes}, 1, position));
+        c->sync->synced.end = MAX(c->sync->synced.end, summary.end);
+    }
+    return OK;
+}
+
+/* Rewriting in place would prove nothing on ext4 (storage/recovery/plog_redo.c). */
+static enum err replace_by_copy(struct file_copy *c, const char *dir, const char *path)
+{
+    char temporary[ENV_PATH_BYTES];
+
+    if ((c->block = mem_alloc(BAND_BLOCK_BYTES_MAX)) == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the index of a queue");
+    }
+    path_of_name(dir, COPY, temporary);
+    const enum err e = durable_file_write(c->env, temporary, copy_blocks, c);
+
+    mem_free(c->block);
+    return e == OK ? durable_file_publish(c->env, temporary, path, dir) : e;
+}
+
+/* A file whose blocks are all durable may still have a truncation that is not. */
+static enum err sync_file(struct env *env, const char *dir, int64_t name, struct band_sync *s)
+{
+    struct file_copy c = {.env = env, .sync = s};
+    char path[ENV_PATH_BYTES];
+
+    path_of(dir, name, path);
+    TRY(env_open(env, path, ENV_OPEN_WRITE, &c.source));
+    const enum err e = s->synced.end < s->written_end || s->is_retry
+                           ? replace_by_copy(&c, dir, path)
+                           : env_sync(env, c.source);
+
+    (void)env_close(env, c.source);
+    return e == OK ? plog_task_sync_names(env, dir) : e;
+}
+
+enum err band_files_sync(struct env *env, const char *dir, struct band_sync *s)
+{
+    struct buf names;
+    size_t at = 0;
+    int64_t file = -1;
+    const enum err e = list_files(env, dir, &names);
+
+    while (e == OK && (file = next_file(&names, &at)) >= 0 && file < s->synced.file) {
+    }
+    buf_deinit(&names);
+    TRY(e);
+    if (file < 0 && s->is_removed) {
+        s->synced.end = s->written_end;
+        return OK;
+    }
+    if (file < 0) {
+        return fail(ERR_CORRUPT, "the end of the queue index is missing");
+    }
+    TRY(sync_file(env, dir, file, s));
+    s->synced.file = s->synced.end < s->written_end ? file + 1 : file;
+    band_files_note_synced(env, dir, s->synced.end);
+    return OK;
+}
+
+/* ---- the used end and the synced end: each is 8 bytes and their CRC-32C, big-endian ---- */
+
+enum { END_BYTES = 8, END_FILE_BYTES = END_BYTES + 4 };
+
+static void encode_end(int64_t end, uint8_t out[END_FILE_BYTES])
+{
+    wire_store_u64(out, (uint64_t)end);
+    wire_store_u32(out + END_BYTES, crc32c(0, (struct bytes){out, END_BYTES}));
+}
 
 enum err band_files_write_used_end(struct env *env, const char *dir, int64_t end)
 {
-    uint8_t bytes[OUTCOMES_BYTES];
+    uint8_t bytes[END_FILE_BYTES];
+
+    encode_end(end, bytes);
+    return small_file_write(env, dir, OUTCOMES, (struct bytes){bytes, sizeof(bytes)});
+}
+
+void band_files_note_synced(struct env *env, const char *dir, int64_t end)
+{
+    uint8_t bytes[END_FILE_BYTES];
     char path[ENV_PATH_BYTES];
     int file;
 
-    wire_store_u64(bytes, (uint64_t)end);
-    wire_store_u32(bytes + END_BYTES, crc32c(0, (struct bytes){bytes, END_BYTES}));
-    (void)snprintf(path, sizeof(path), "%.900s/" OUTCOMES, dir);
-    TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
-    enum err e = env_write(env, file, &(struct env_slice){bytes, sizeof(bytes)}, 1, 0);
-    e = e == OK ? env_sync(env, file) : e;
-    (void)env_close(env, file);
-    return e == OK ? env_sync_dir(env, dir) : e;
-}
-
-static bool is_listed(const struct buf *names, const char *name)
-{
-    for (size_t at = 0; at < names->len; at += strlen((const char *)names->at + at) + 1) {
-        if (strcmp((const char *)names->at + at, name) == 0) {
-            return true;
-        }
+    encode_end(end, bytes);
+    path_of_name(dir, SYNCED, path);
+    if (env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file) == OK) {
+        (void)env_write(env, file, &(struct env_slice){bytes, sizeof(bytes)}, 1, 0);
+        (void)env_close(env, file);
     }
-    return false;
 }
 
-/* If the file is damaged, any block may rely on any transaction. */
-static enum err read_used_end(struct env *env, const char *dir, int64_t *end)
+/* Sets *end to INT64_MAX if the file is damaged. */
+static enum err read_end(struct env *env, const char *dir, const char *name, int64_t *end)
 {
-    uint8_t bytes[OUTCOMES_BYTES];
+    uint8_t bytes[END_FILE_BYTES];
     char path[ENV_PATH_BYTES];
     size_t got = 0;
     int file;
 
-    (void)snprintf(path, sizeof(path), "%.900s/" OUTCOMES, dir);
+    path_of_name(dir, name, path);
     TRY(env_open(env, path, ENV_OPEN_READ, &file));
     const enum err e = env_read(env, file, bytes, sizeof(bytes), 0, &got);
     const bool is_valid =
@@ -283,6 +376,9 @@ static enum err keep_block(struct band_files *files, const struct band_block *b)
     }
     if (b->summary.after <= files->log_start) {
         files->blocks.len = 0; /* of the earlier blocks, only the ids are needed */
+    }
+    if (b->summary.end <= files->synced.end) {
+        files->synced.file = b->place.file;
     }
     TRY(buf_add(&files->blocks, (struct bytes){(const uint8_t *)&kept, sizeof(kept)}));
     return band_saved_ids_add(&files->saved_ids, b, &files->rules);
@@ -363,6 +459,32 @@ static enum err load_ids(struct env *env, const char *dir, struct band_files *fi
     return OK;
 }
 
+/* An unreadable file is removed, because a later load might read it. */
+static enum err load_synced_end(struct env *env, const char *dir, struct band_files *files)
+{
+    TRY(read_end(env, dir, SYNCED, &files->synced.end));
+    if (files->synced.end != INT64_MAX) {
+        return OK;
+    }
+    files->synced.end = 0;
+    return remove_name(env, dir, SYNCED);
+}
+
+/* The synced end must not cover blocks that will be written again. Its removal needs no sync, because whatever is read after a power
+ * failure is durable. */
+static enum err lower_synced_end(struct env *env, const char *dir, struct band_files *files)
+{
+    const int64_t end = MAX(loaded_end(files), 0);
+
+    if (files->synced.end > end) {
+        TRY(remove_name(env, dir, SYNCED));
+        files->lost_end = MIN(files->synced.end, files->log_start);
+        files->synced.end = end;
+        band_files_note_synced(env, dir, end);
+    }
+    return OK;
+}
+
 enum err band_files_load(struct env *env, const char *dir, struct band_files *files)
 {
     struct buf names;
@@ -371,17 +493,21 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
     int64_t used_end = 0;
     enum err e = list_files(env, dir, &names);
 
-    e = e == OK && is_listed(&names, OUTCOMES) ? read_used_end(env, dir, &used_end) : e;
+    /* If this file is damaged, any block may rely on any transaction. */
+    e = e == OK && is_listed(&names, OUTCOMES) ? read_end(env, dir, OUTCOMES, &used_end) : e;
     files->allows_abort = e == OK && used_end <= files->first_open;
     if (!files->allows_abort) {
         files->log_end = MIN(files->log_end, MAX(files->first_open, files->log_start));
     }
+    e = e == OK && is_listed(&names, SYNCED) ? load_synced_end(env, dir, files) : e;
+    e = e == OK && is_listed(&names, COPY) ? remove_name(env, dir, COPY) : e;
     for (int64_t file; e == OK && (file = next_file(&names, &at)) >= 0;) {
         e = damaged ? remove_file(env, dir, file) : load_file(env, dir, file, files, &damaged);
     }
     buf_deinit(&names);
     TRY(e == OK && damaged && syncs_removals(files) ? env_sync_dir(env, dir) : e);
     files->allows_abort = true;
+    TRY(lower_synced_end(env, dir, files));
 
     const int64_t needed_end = MIN(MAX(loaded_end(files), 0), files->first_open);
 

@@ -6,6 +6,9 @@
  *
  * The file `outcomes` has the *used end*: the blocks rely on the outcome of no transaction that begins at or after this offset, and all
  * earlier transactions had ended. If one of those is open again, the log has lost its marker. Without the file, the used end is 0.
+ *
+ * The file `synced` has the *synced end*: each block below this offset was synced through the descriptor that wrote it. A later block may
+ * exist only in the page cache, even after another sync, so its file is replaced by a copy. Without the file, the synced end is 0.
  */
 #pragma once
 
@@ -13,11 +16,28 @@
 #include "base/memory_budget.h"
 #include "broker/queues/bands/band_saved_ids.h"
 
+struct band_synced {
+    int64_t end;  /* the synced end */
+    int64_t file; /* files with a lower name need no sync */
+};
+
+/* A step of band_files_sync(). */
+struct band_sync {
+    struct band_synced synced; /* advanced by the step; invalid after an error */
+    int64_t written_end;       /* the end of the newest written block */
+    int64_t log_start;
+    bool is_removed; /* the removal of all files was requested */
+    bool is_retry;   /* the last write or sync has failed */
+};
+
 /* The index of the records from `log_start` to `log_end`, as loaded from the files. */
 struct band_files {
     int64_t log_start, log_end;
     int64_t first_open; /* where the oldest open transaction begins, or INT64_MAX */
     bool allows_abort; /* set, also by a failed load, once no block relies on an open transaction */
+    struct band_synced synced;
+    int64_t
+        lost_end; /* the blocks from synced.end to here were durable, but are gone, as are their records */
     struct band_id_rules rules;
     struct buf blocks; /* array of struct band_block, without gaps from `log_start` on */
     struct band_saved_ids saved_ids;
@@ -32,9 +52,11 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
  * ERR_IO. */
 enum err band_files_write(struct env *env, const char *dir, struct band_place place,
                           struct bytes block, bool syncs);
-/* Makes all index files durable. Fails as band_files_write() does. After a failure, retry with `rewrites`, and then load the files again,
- * because blocks may be lost. */
-enum err band_files_sync(struct env *env, const char *dir, bool rewrites);
+/* Makes one more file durable, which may need room for a copy of it. Repeat until s->synced.end reaches s->written_end. Fails as
+ * band_files_write() does, or with ERR_NOMEM. After ERR_CORRUPT, load the files again. */
+enum err band_files_sync(struct env *env, const char *dir, struct band_sync *s);
+/* Raises the synced end. Neither a sync nor a result is needed, because an older value only causes a needless copy. */
+void band_files_note_synced(struct env *env, const char *dir, int64_t end);
 /* Stores the used end durably. Call before writing a block that needs it. Fails as band_files_write() does. */
 enum err band_files_write_used_end(struct env *env, const char *dir, int64_t end);
 /* Reads the block at `place`. Returns ERR_CORRUPT if the block is damaged or its file is missing. May also return ERR_NOMEM, ERR_LIMIT

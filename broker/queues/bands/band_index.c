@@ -347,8 +347,8 @@ static int64_t deletable_end(struct partition_observer *o, int64_t wanted)
 {
     struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
     const struct partition *p = x->partition;
-    const int64_t end =
-        MAX(x->has_unsynced_files ? 0 : band_store_saved_end(x), plog_start(p->log));
+    const int64_t synced_end = x->has_unsynced_files ? x->synced.end : INT64_MAX;
+    const int64_t end = MAX(MIN(synced_end, band_store_saved_end(x)), plog_start(p->log));
 
     if (p->settings.queue.dedup_ms == 0 || wanted <= end || is_waiting_useless(x, wanted)) {
         return wanted;

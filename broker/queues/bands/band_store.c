@@ -6,6 +6,7 @@
  */
 #include "broker/queues/bands/band_store.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/core.h"
 #include "storage/plog_task.h"
@@ -34,7 +35,8 @@ struct band_task {
     struct band_place place;
     int64_t used_end; /* for WRITE; 0 if it is stored already */
     bool syncs;
-    bool rewrites; /* for SYNC */
+    int64_t end; /* the end of the block, for WRITE */
+    struct band_sync sync;
     bool is_moved; /* for LOAD; see mark_moved() */
     int64_t
         offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
@@ -137,7 +139,7 @@ static enum err mark_moved(struct env *env, const char *dir, bool *is_moved)
     }
     (void)env_close(env, file);
     *is_moved = true;
-    return creates ? plog_task_sync_names(env, dir) : OK;
+    return plog_task_sync_names(env, dir); /* its creator may have died before the sync */
 }
 
 static enum err task_work(struct plog_task *pt, struct env *env, const char *dir)
@@ -150,9 +152,13 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
         return band_files_load(env, dir, &t->files);
     case TASK_WRITE:
         TRY(t->used_end > 0 ? band_files_write_used_end(env, dir, t->used_end) : OK);
-        return band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs);
+        TRY(band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs));
+        if (t->syncs) {
+            band_files_note_synced(env, dir, t->end);
+        }
+        return OK;
     case TASK_SYNC:
-        return band_files_sync(env, dir, t->rewrites);
+        return band_files_sync(env, dir, &t->sync);
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
     case TASK_CLEAR:
@@ -185,6 +191,8 @@ static void loaded(struct band_index *x, struct band_task *t)
     x->next = (struct band_place){0};
     x->removed_below = 0;
     x->has_unsynced_files = x->saved > 0;
+    x->synced = t->files.synced;
+    x->written_end = x->table.end;
     x->copy.is_moved = t->is_moved;
     x->last_file = x->saved == 0 ? 0 : band_table_at(&x->table, x->saved - 1)->place.file;
     if (t->files.rules.window_ms > 0 && t->files.log_start > 0) {
@@ -208,6 +216,10 @@ static void written(struct band_index *x, const struct band_task *t)
     x->has_unsynced_files = x->has_unsynced_files || !t->syncs;
     if (x->outcomes.unsaved_used_end == t->used_end) {
         x->outcomes.unsaved_used_end = 0;
+    }
+    x->written_end = t->end;
+    if (t->syncs) {
+        x->synced = (struct band_synced){t->end, t->place.file};
     }
     if (b == NULL) {
         return;
@@ -267,6 +279,17 @@ static void looked_up(struct band_index *x, struct band_task *t, enum err e)
     band_index_unload(x);
 }
 
+static void report_loss(const struct partition *p, const struct band_files *files)
+{
+    if (files->lost_end > files->synced.end && files->rules.window_ms > 0) {
+        log_error(
+            "the index files of a queue are damaged or missing, and the log cannot rebuild them; "
+            "unless another replica has their de-duplication ids, a repeat is delivered",
+            "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64 " do=\"check the disk\"",
+            BYTES_ARG(p->topic), p->key.partition, files->synced.end, files->lost_end);
+    }
+}
+
 static void file_task_done(struct band_index *x, struct band_task *t, enum err e)
 {
     ASSERT(x->state != BAND_INDEX_CLEARED);
@@ -278,12 +301,18 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
     }
     if (t->kind == TASK_LOAD) {
         ASSERT(x->state != BAND_INDEX_LOADED);
+        report_loss(x->partition, &t->files);
         x->outcomes.allows_abort = t->files.allows_abort;
         x->state = e == OK || e == ERR_NOT_FOUND ? BAND_INDEX_UNLOADED : BAND_INDEX_LOAD_FAILED;
     }
+    if (t->kind == TASK_SYNC && e == ERR_CORRUPT) {
+        x->has_write_failed = false;
+        band_index_fail(x, "sync", e);
+        band_index_unload(x);
+        return;
+    }
     x->has_write_failed =
         t->kind == TASK_WRITE || t->kind == TASK_SYNC ? e != OK : x->has_write_failed;
-    x->has_sync_failed = t->kind == TASK_SYNC ? e != OK : x->has_sync_failed;
     if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
         band_index_wake_later(x);
     } else if (e != OK) {
@@ -292,10 +321,9 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
         loaded(x, t);
     } else if (t->kind == TASK_WRITE) {
         written(x, t);
-    } else if (t->rewrites) {
-        band_index_unload(x);
     } else if (t->kind == TASK_SYNC) {
-        x->has_unsynced_files = false;
+        x->synced = t->sync.synced;
+        x->has_unsynced_files = x->synced.end < x->written_end;
     }
 }
 
@@ -382,10 +410,22 @@ static void write_next(struct band_index *x)
         return;
     }
     t.place.file = t.place.position == 0 ? b->summary.first : t.place.file;
+    t.end = b->summary.end;
     t.used_end = x->outcomes.unsaved_used_end;
     t.syncs = x->partition->settings.queue.dedup_ms > 0;
     t.place.bytes = (uint32_t)t.bytes.len;
     x->file_task = task_start(x, t);
+}
+
+static void sync_next(struct band_index *x)
+{
+    const struct band_sync sync = {.synced = x->synced,
+                                   .written_end = x->written_end,
+                                   .log_start = plog_start(x->partition->log),
+                                   .is_removed = x->removed_below > x->last_file,
+                                   .is_retry = x->has_write_failed};
+
+    x->file_task = task_start(x, (struct band_task){.kind = TASK_SYNC, .sync = sync});
 }
 
 size_t band_store_unsaved(const struct band_index *x)
@@ -417,8 +457,7 @@ static void maintain_files(struct band_index *x)
         x->next.position = x->saved > 0 ? x->next.position : 0;
         x->file_task = task_start(x, (struct band_task){.kind = TASK_REMOVE, .offset = needed});
     } else if (x->has_unsynced_files && x->partition->settings.queue.dedup_ms > 0) {
-        x->file_task =
-            task_start(x, (struct band_task){.kind = TASK_SYNC, .rewrites = x->has_sync_failed});
+        sync_next(x);
     } else if (band_store_unsaved(x) > 0) {
         write_next(x);
     }

@@ -51,9 +51,9 @@ struct band_index {
     int64_t last_file;  /* the file with the newest block */
     int64_t wanted_end; /* a deletion waits until the blocks below this offset are written; or 0 */
     bool has_write_failed;
-    bool has_sync_failed; /* see band_files_sync() */
-    bool
-        has_unsynced_files; /* they were written without de-duplication, or perhaps by a process that was killed */
+    bool has_unsynced_files; /* they were written without de-duplication, or before the load */
+    struct band_synced synced;
+    int64_t written_end; /* the end of the newest block in the files */
     struct band_task *file_task, *read_task, *lookup_task;
     size_t lookup_bytes; /* not 0 from the start of a lookup until its result is used */
 
