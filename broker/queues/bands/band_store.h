@@ -1,6 +1,6 @@
 /* broker/queues/bands/band_store.h: the state of a band index, shared only by the band_*.c files.
  *
- * band_index.c reads the log into the table. band_store.c moves the table's blocks between memory and disk. A block's summary is always
+ * band_scan.c reads the log into the table. band_store.c moves the table's blocks between memory and disk. A block's summary is always
  * in memory; its detail, which has an entry for each record, may be only on disk. Everything runs on the partition's core.
  *
  *     UNLOADED or LOAD_FAILED --load--> LOADED --a damaged file, or a replaced log--> UNLOADED
@@ -90,6 +90,12 @@ void band_index_fail(struct band_index *x, const char *what, enum err e);
 void band_index_unload(struct band_index *x);
 /* Loads the index again, which drops its corrupt blocks. `p` may be NULL. */
 void band_index_reload(const struct partition *p);
+
+/* Indexes the next part of the log. Returns true if there is more to index right away. */
+bool band_scan_step(struct band_index *x);
+/* These cancel the read of the log, and the lookup of ids, and free their results. */
+void band_scan_drop_read(struct band_index *x);
+void band_scan_drop_lookup(struct band_index *x);
 
 /* Starts the file task that the state calls for: a load, a write or a removal. No file task may be running. */
 void band_store_work(struct band_index *x);
