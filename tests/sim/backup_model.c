@@ -5,7 +5,9 @@
 #include "tests/sim/backup_model.h"
 
 #include "base/crc32c.h"
+#include "base/crypto_seal.h"
 #include "broker/backup/reader.h"
+#include "broker/checkpoint/definitions.h"
 #include "broker/image/backup_state.h"
 #include "protocol/record.h"
 #include "schema/alter_backup.h"
@@ -163,14 +165,18 @@ static void load_checkpoint(struct inspection *x, int64_t id, struct cluster_che
             struct backup_piece piece =
                 backup_piece_of(&x->catalog, &chain->pieces.at[k], &x->arena);
             struct bytes data = download(x, &piece);
+
+            SCENARIO_CHECK(crc32c(0, data) == piece.crc, "a section has a wrong checksum");
+            SCENARIO_CHECK(chain->key.kind != CHAIN_SECTION + SECTION_SECRETS ||
+                               crypto_unseal(x->model->key, data, &x->arena, &data) == OK,
+                           "the secrets are not encrypted with the key");
             enum err e =
                 chain->key.kind == CHAIN_HEADER
                     ? checkpoint_decode(NULL, data, NULL, cp)
                     : checkpoint_put(NULL, cp, (enum section_kind)(chain->key.kind - CHAIN_SECTION),
                                      chain->key.partition, data);
 
-            SCENARIO_CHECK(e == OK && crc32c(0, data) == piece.crc, "a section is damaged: %s",
-                           err_reason());
+            SCENARIO_CHECK(e == OK, "a section is damaged: %s", err_reason());
         }
     }
     SCENARIO_CHECK(cp->taken_ms != 0 && checkpoint_missing(cp) == NULL, "a section is missing");
@@ -310,4 +316,87 @@ struct backup_summary backup_model_check(const struct backup_model *m)
     backup_catalog_clear(&x.catalog);
     arena_deinit(&x.arena);
     return s;
+}
+
+/* ---- definitions ---- */
+
+static int32_t count_definitions(struct inspection *x, const struct cluster_checkpoint *cp,
+                                 enum section_kind kind, const struct message_info *type)
+{
+    const struct checkpoint_section *s = checkpoint_find(cp, kind, 0);
+    struct definition d;
+    int32_t count = 0;
+
+    for (struct bytes rest = s == NULL ? BYTES_NULL : s->data; rest.len > 0;) {
+        SCENARIO_CHECK(definition_next(&rest, &x->arena, &d) == OK, "%s", err_reason());
+        count += d.type == type;
+    }
+    return count;
+}
+
+/* The counts do not depend on the code that writes the sections. The comparison of whole sections finds old values. */
+static const char *stale_kind(struct inspection *x, const struct cluster_checkpoint *cp,
+                              bool lacks_secrets, const struct image *image)
+{
+    static const struct {
+        enum image_record_set set;
+        enum section_kind section;
+        const struct message_info *type;
+        const char *name;
+    } sets[] = {
+        {RECORDS_LINK, SECTION_SECRETS, &link_record_message, "links"},
+        {RECORDS_SCRAM, SECTION_SECRETS, &user_scram_credential_record_message, "users"},
+        {RECORDS_TOKEN, SECTION_SECRETS, &delegation_token_record_message, "tokens"},
+        {RECORDS_ACCESS_KEY, SECTION_SECRETS, &access_key_record_message, "access keys"},
+        {RECORDS_ACL, SECTION_ACCESS, &access_control_entry_record_message, "ACLs"},
+        {RECORDS_QUOTA, SECTION_ACCESS, &client_quota_record_message, "quotas"},
+        {RECORDS_SQS_QUEUE, SECTION_CATALOG, &sqs_queue_record_message, "SQS queues"},
+        {RECORDS_SNS_TOPIC, SECTION_CATALOG, &sns_topic_record_message, "SNS topics"},
+        {RECORDS_FORWARDING, SECTION_CATALOG, &forwarding_record_message, "forwardings"},
+    };
+    static const char *const sections[] = {[SECTION_SETTINGS] = "settings",
+                                           [SECTION_ACCESS] = "ACLs or quotas",
+                                           [SECTION_SCHEMAS] = "schemas",
+                                           [SECTION_CATALOG] = "SQS or SNS definitions",
+                                           [SECTION_SECRETS] = "secrets"};
+    const enum section_kind last = lacks_secrets ? SECTION_CATALOG : SECTION_SECRETS;
+    struct bytes current;
+
+    SCENARIO_CHECK(!lacks_secrets || x->model->key.len == 0, "secrets are left out despite a key");
+    for (size_t i = 0; i < COUNT_OF(sets); i++) {
+        if (sets[i].section <= last && count_definitions(x, cp, sets[i].section, sets[i].type) !=
+                                           image_record_count(image, sets[i].set)) {
+            return sets[i].name;
+        }
+    }
+    for (enum section_kind kind = SECTION_SETTINGS; kind <= last; kind++) {
+        const struct checkpoint_section *s = checkpoint_find(cp, kind, 0);
+
+        ASSERT(definitions_of_image(image, kind, &x->arena, &current) == OK);
+        if (s == NULL ? current.len > 0 : !bytes_equal(s->data, current)) {
+            return sections[kind];
+        }
+    }
+    return NULL;
+}
+
+const char *backup_model_stale_definitions(const struct backup_model *m, const struct image *image)
+{
+    struct inspection x = {.model = m, .bucket = m->stage->bucket};
+    struct cluster_checkpoint cp = {0};
+    const char *kind = "definitions";
+
+    arena_init(&x.arena, CHECK_BYTES);
+    load_catalog(&x);
+    if (x.catalog.checkpoints.len > 0) {
+        const struct backup_head_checkpoint *newest =
+            &x.catalog.checkpoints.at[x.catalog.checkpoints.len - 1];
+
+        load_checkpoint(&x, newest->id, &cp);
+        kind = stale_kind(&x, &cp, newest->lacks_secrets, image);
+    }
+    cluster_checkpoint_deinit(&cp);
+    backup_catalog_clear(&x.catalog);
+    arena_deinit(&x.arena);
+    return kind;
 }

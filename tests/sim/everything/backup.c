@@ -6,11 +6,16 @@
 #include "tests/sim/backup_model.h"
 #include "tests/sim/everything/replicas.h"
 
+#define KEY "0123456789abcdef0123456789abcdef"
+
 enum { KEEP_MS = 10000, ACT_PERCENT = 30, TRIM_PERCENT = 15, PENDING_SECONDS = 240 };
 
 static void draw(struct world *w, void *state)
 {
-    (void)state;
+    if (world_option(w, "backup_key", 60)) {
+        ((struct backup_model *)state)->key = BYTES(KEY);
+        world_setting(w, "weir.backup.key", KEY);
+    }
     world_setting(w, "weir.remote.heartbeat.interval.ms", "3000");
     world_setting(w, "weir.backup.interval.ms", "2000");
 }
@@ -49,7 +54,17 @@ static const char *pending(struct world *w, void *state)
         return world_text(w, "the backup has %d damaged checkpoints, and says: %.*s",
                           r.damaged_count, BYTES_ARG(r.failure));
     }
-    return m->stage == NULL || backup_model_check(m).is_current ? NULL : "the backup lacks records";
+    if (m->stage == NULL) {
+        return NULL;
+    }
+    if (!backup_model_check(m).is_current) {
+        return "the backup lacks records";
+    }
+    const char *stale = replicas_image(w) == NULL
+                            ? "definitions"
+                            : backup_model_stale_definitions(m, replicas_image(w));
+
+    return stale == NULL ? NULL : world_text(w, "the backup lacks the current %s", stale);
 }
 
 static uint32_t pending_seconds(const void *state)
