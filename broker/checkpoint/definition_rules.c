@@ -6,6 +6,7 @@
 
 #include "base/sort.h"
 #include "broker/controller/alter_config.h"
+#include "broker/image/backup_restore.h"
 #include "broker/image/link_checkpoints.h"
 #include "broker/image/queue_expiry.h"
 #include "broker/image/schema_deleted.h"
@@ -128,10 +129,18 @@ static struct definition_ruling check_quota(struct definitions_merge *m, const v
                     r->value > 0);
 }
 
+/* The original may still run, and its id names its hold on the source's queues. So each restore derives another id. */
 static bool select_link(struct definitions_merge *m, struct merge_entry *e)
 {
     struct link_record *r = e->definition.record;
+    const struct backup_restore_record *restore = image_running_restore(m->image);
 
+    if (!e->is_local && restore != NULL && !uuid_is_zero(r->link_id)) {
+        const struct uuid ids[] = {r->link_id, restore->restore_id};
+
+        r->link_id =
+            checkpoint_hash(SECTION_SECRETS, 0, (struct bytes){(const uint8_t *)ids, sizeof(ids)});
+    }
     r->paused = true;
     r->failover_notes = BYTES(""); /* this cluster may be below their feature level */
     e->name = arena_format(m->arena, "link %.*s", BYTES_ARG(r->name));

@@ -24,7 +24,8 @@ struct side {
     ARRAY_OF(struct merge_entry) entries; /* in the order of a snapshot */
     const struct merge_entry **by_key;
     ARRAY_OF(struct uuid) uncovered; /* the keys of the other definitions of this kind; ascending */
-    ARRAY_OF(struct copied_definition_record) marks; /* those that name the other cluster, by key */
+    /* By key. For a link, only those that name the other cluster. */
+    ARRAY_OF(struct copied_definition_record) marks;
 };
 
 struct merging {
@@ -109,7 +110,7 @@ static enum err read_side(struct definitions_merge *m, struct bytes rest, bool i
         if (e.definition.type == &copied_definition_record_message) {
             const struct copied_definition_record *mark = e.definition.record;
 
-            if (mark->kind == m->in->kind && uuid_equal(mark->origin, other)) {
+            if (mark->kind == m->in->kind && (m->link == NULL || uuid_equal(mark->origin, other))) {
                 (void)ARRAY_APPEND(m->arena, s->marks.at, s->marks.len, s->marks.capacity, *mark);
             }
         } else if (e.definition.type == &config_record_message || select_entry(m, s, &e)) {
@@ -335,6 +336,23 @@ static void merge_entry(struct merging *g, const struct merge_entry *e)
     }
 }
 
+/* Without the marks, a restored link would take its copies for this cluster's own, and keep what its source has revoked. Those of the
+ * catalog depend on the old topic ids. */
+static void restore_marks(struct merging *g)
+{
+    if (g->m->link != NULL || g->m->in->kind == DEFINE_CATALOG ||
+        !image_is_restoring_cluster(g->m->image)) {
+        return;
+    }
+    for (int32_t i = 0; i < g->source.marks.len && may_go_on(g); i++) {
+        const struct copied_definition_record *mark = &g->source.marks.at[i];
+
+        if (!mark->removed && image_record_find(g->m->image, RECORDS_COPIED, mark) == NULL) {
+            put(g, &copied_definition_record_message, mark);
+        }
+    }
+}
+
 /* ACLs are added all or none, because leaving one out could allow more than the source does. Returns NULL if they can be added. */
 static const char *check_acls(const struct merging *g)
 {
@@ -415,6 +433,7 @@ void definitions_merge(struct definitions_merge *m)
     for (int32_t i = 0; i < g.source.entries.len && may_go_on(&g); i++) {
         merge_entry(&g, &g.source.entries.at[i]);
     }
+    restore_marks(&g);
     if (g.leaves_schema_range && !m->in->validate_only) {
         metadata_skip_schema_ids(m->metadata);
     }

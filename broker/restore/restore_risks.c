@@ -55,6 +55,10 @@ static bool splits_transactions(struct restore_plan *p)
                          " partitions, such as those of %.*s, so their last transactions may come "
                          "back in part; a backup of the link's source avoids that",
                          partitions, BYTES_ARG(example));
+        restore_plan_say(
+            p, &p->notes,
+            "mirrors such as %.*s come back as writable topics, and no link continues them",
+            BYTES_ARG(example));
     }
     return partitions > 0;
 }

@@ -15,6 +15,7 @@ from ask import Client, patiently
 from cli import DENIED, NOT_FOUND, PARTLY, REFUSED, USAGE, attempt, retry, rows, weir
 from cluster import Cluster, PlainMember, start_nodes, wait_for_replicas
 from health import finding
+from links import catch_up, small_node
 from node import WAIT_S, WEIR, Node, Tests, until
 from s3_servers import S3Mock
 from sqs_client import Sqs, failure_of, sqs_cluster, with_sqs
@@ -273,6 +274,68 @@ def risks_need_consent():
             assert "earlier restore" in weir(new.at, *RESTORE, "--all", "--at", earlier, "--skip", "acls", expect=REFUSED)[1]
 
 
+def a_restored_link_does_not_release_the_jobs_that_its_original_holds():
+    def holds():
+        groups = retry(source.at, "group", "list", "-o", "name").split()
+        return sorted(offsets(source, group).get("jobs", -1) for group in groups if group.startswith("weir-link."))
+
+    with directory() as (_, settings), small_node() as source, small_node(*settings, KEY) as live, small_node(*settings, KEY) as spare:
+        retry(live.at, "link", "create", "dr", "--source", source.at)
+        at = str(checkpoint(live.at))
+        retry(source.at, "share", "create", "workers", "jobs", "--dlq", "none")
+        weir(source.at, "topic", "alter", "jobs", "-c", "weir.queue.delete.finished=true")
+        until(lambda: holds() == [0], "the original's hold")
+        weir(live.at, "link", "pause", "dr")
+        weir(spare.at, *RESTORE, "--all", "--read-only", "--at", at)
+        weir(source.at, "produce", "jobs", "a")
+        weir(spare.at, "link", "resume", "dr")
+        until(lambda: 1 in holds(), "the spare's hold")
+        assert holds() == [0, 1]
+
+
+def a_restored_link_follows_what_its_source_has_revoked_since():
+    def users(node):
+        return set(retry(node.at, "user", "list", "-o", "name").split())
+
+    with directory() as (_, settings), small_node(*SECURED) as source:
+        for name in "stays", "revoked", "unwanted":
+            retry(source.at, "user", "create", name, stdin="a long password")
+        weir(source.at, "acl", "add", "User:revoked", "--operation", "read", "--topic", "orders")
+        with small_node(*settings, *SECURED, KEY) as old:
+            retry(old.at, "link", "create", "dr", "--source", source.at)
+            until(lambda: len(users(old)) == 3 and rows(old.at, "acl", "list"), "the copies")
+            weir(old.at, "user", "delete", "unwanted", "--yes")
+            weir(old.at, "user", "create", "own", stdin="a long password")
+            checkpoint(old.at)
+        weir(source.at, "user", "delete", "revoked", "--yes")
+        weir(source.at, "acl", "delete", "User:revoked", "--operation", "read", "--topic", "orders", "--yes")
+        weir(source.at, "user", "create", "later", stdin="a long password")
+        with small_node(*settings, *SECURED, KEY) as new:
+            weir(new.at, *RESTORE, "--all")
+            weir(new.at, "link", "resume", "dr")
+            until(lambda: "later" in users(new) and not rows(new.at, "acl", "list"), "the source's changes")
+            assert users(new) == {"stays", "own", "later"}, users(new)
+
+
+def a_restored_link_copies_again_and_promotes_nothing():
+    with directory() as (_, settings), small_node() as source:
+        retry(source.at, "produce", "orders", "a")
+        with small_node(*settings, KEY) as old:
+            retry(old.at, "link", "create", "dr", "--source", source.at)
+            catch_up(old.at, "dr")
+            attempt(old.at, "link", "promote", "dr", "--quiet-time", "1m", "--wait", "0")
+            assert rows(old.at, "link", "status", "dr")["state"] == "promoting"
+            checkpoint(old.at)
+        weir(source.at, "produce", "orders", "b")
+        with small_node(*settings, KEY) as new:
+            said = weir(new.at, *RESTORE, "--all", "--force")[1]
+            weir(new.at, "topic", "delete", "orders", "--yes")
+            weir(new.at, "link", "resume", "dr")
+            until(lambda: consume(new.at, "orders") == ["a", "b"])
+            assert rows(new.at, "link", "status", "dr")["state"] == "active"
+            assert "no link continues them" in said, said
+
+
 def deleted_schemas_and_purged_records_are_named():
     with directory() as (_, settings), Node(*settings) as node:
         weir(node.at, "topic", "create", "orders")
@@ -412,6 +475,9 @@ with lost_secured_cluster() as lost:
 tests.test(retention_rests_while_the_restore_waits_for_its_owner)
 tests.test(groups_that_have_not_committed_skip_nothing)
 tests.test(risks_need_consent)
+tests.test(a_restored_link_does_not_release_the_jobs_that_its_original_holds)
+tests.test(a_restored_link_follows_what_its_source_has_revoked_since)
+tests.test(a_restored_link_copies_again_and_promotes_nothing)
 tests.test(deleted_schemas_and_purged_records_are_named)
 tests.test(dead_letters_are_neither_dropped_nor_sent_back_twice)
 tests.test(a_move_task_finishes_a_redrive_from_before_the_restore)
