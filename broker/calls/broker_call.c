@@ -165,6 +165,12 @@ static void send_remote(struct broker_call *call, int32_t node)
     peers_call(call->core, &call->remote, &message, left_us(call));
 }
 
+/* RegistrySync finds out whether this node's feature level is outdated. A node of level 0 refuses it as an unknown kind of message. */
+static bool level_allows(const struct broker_call *call)
+{
+    return call->api == API_REGISTRY_SYNC || image_allows(call->core->image, FEATURE_LEVEL_1);
+}
+
 static void send_call(struct broker_call *call)
 {
     struct core *c = call->core;
@@ -180,7 +186,7 @@ static void send_call(struct broker_call *call)
         }
     } else if (c->peers == NULL) {
         end_after(call, 0, ERR_NOT_FOUND);
-    } else if (node != c->node->broker_id && !image_allows(c->image, FEATURE_LEVEL_1)) {
+    } else if (node != c->node->broker_id && !level_allows(call)) {
         end_after(call, 0, ERR_UNSUPPORTED);
     } else if (node < 0 && call->node == BROKER_CALL_ANY) {
         retry(call);

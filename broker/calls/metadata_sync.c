@@ -94,8 +94,8 @@ static void send_when_due(struct metadata_syncs *s);
 static void replied(struct broker_call *call, enum err e)
 {
     struct metadata_syncs *s = CONTAINER_OF(call, struct metadata_syncs, call);
-    /* A controller without this request has no registry. Below level 1 no request was sent, and this node may just be behind. */
-    const bool is_old = e == ERR_UNSUPPORTED && image_allows(s->core->image, FEATURE_LEVEL_1);
+    /* A controller without this request has no registry. */
+    const bool is_old = e == ERR_UNSUPPORTED;
     const bool has_version = e == OK && s->reply.error_code == KAFKA_NONE;
 
     s->is_calling = false;

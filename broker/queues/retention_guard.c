@@ -11,18 +11,9 @@
 #include "broker/partition/maintenance.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
-#include "broker/queues/state_topic_survey.h"
 #include "storage/retention.h"
-#include "storage/several_disks.h"
-#include "storage/store.h"
 
-enum { SYNC_US = 3 * US_PER_S, SURVEY_VALID_US = 30 * US_PER_S };
-
-/* The records below `end` had expired at `time_us`. */
-struct expired_range {
-    int64_t end;
-    uint64_t time_us;
-};
+enum { SYNC_US = 3 * US_PER_S };
 
 struct retention_guard {
     struct partition_observer observer;
@@ -39,7 +30,7 @@ struct retention_guard {
     /* Used while this node's metadata has no state topic. */
     struct metadata_sync sync;
     bool is_syncing, is_synced;
-    struct expired_range at_sync, at_failed_sync; /* when each began */
+    int64_t expired_end_at_sync; /* when the sync began */
 };
 
 static bool has_share_state(const struct image *image)
@@ -137,48 +128,36 @@ static int64_t limit_of_serving_leader(struct retention_guard *guard, int64_t ex
     return guard->is_confirmed ? guard->expired_end : 0;
 }
 
-/* A full disk may itself be why a node gets no metadata, so that node asks the others. A later retention check uses the result. */
 static void synced(struct metadata_sync *sync, enum err e)
 {
     struct retention_guard *guard = CONTAINER_OF(sync, struct retention_guard, sync);
-    struct partition *p = guard->partition;
 
     if (e == OK) {
         guard->is_synced = true;
-        maintenance_retain(p);
-    } else if (e == ERR_AGAIN && store_is_full(plog_store(p->log))) {
-        guard->at_failed_sync = guard->at_sync;
-        state_topic_survey_start(p->core);
+        maintenance_retain(guard->partition);
     }
     guard->is_syncing = guard->is_synced = false;
 }
 
-/* A node that was frozen or cut off may have missed the cluster's first share group, and may lead later. */
+/* A node that was frozen or cut off may have missed the cluster's first share group, and may lead later. Its feature level may be
+ * outdated too. A follower that gets no metadata still follows its leader's log start. */
 static int64_t limit_without_share_state(struct retention_guard *guard)
 {
     struct partition *p = guard->partition;
     const struct plog_retention by_time = time_limit_of(p);
 
-    if (!replica_is_replicated(&p->replica) || p->settings.remote.enabled ||
-        p->core->feature_level < FEATURE_LEVEL_1) {
+    if (!replica_is_replicated(&p->replica) || p->settings.remote.enabled) {
         return INT64_MAX;
     }
     if (!guard->is_syncing && !p->deleted && !p->core->stopping) {
-        guard->at_sync = (struct expired_range){plog_retained_from(p->log, &by_time, INT64_MAX),
-                                                p->core->now_us};
-        if (guard->at_sync.end > plog_start(p->log)) {
+        guard->expired_end_at_sync = plog_retained_from(p->log, &by_time, INT64_MAX);
+        if (guard->expired_end_at_sync > plog_start(p->log)) {
             guard->is_syncing = true;
             guard->sync.done = synced;
             metadata_sync_start(p->core, &guard->sync, SYNC_US);
         }
     }
-    if (guard->is_synced) {
-        return guard->at_sync.end;
-    }
-    const struct expired_range *failed = &guard->at_failed_sync;
-    const bool is_recent = p->core->now_us < failed->time_us + SURVEY_VALID_US;
-
-    return is_recent && state_topic_was_unused_at(p->core, failed->time_us) ? failed->end : 0;
+    return guard->is_synced ? guard->expired_end_at_sync : 0;
 }
 
 /* Starts to load the groups if necessary. A queue's share_leader holds retention back by itself. */
@@ -324,7 +303,6 @@ void retention_guard_catch_up(struct partition *p)
 
 void retention_guards_release(struct core *c)
 {
-    state_topic_survey_close(c);
     map_for_each(&c->partitions.by_key, link)
     {
         struct partition_observer *o =

@@ -42,8 +42,6 @@ struct share_core {
     struct finished_surveyor *surveyor; /* limits/finished_segments.c; NULL until needed */
     struct list dead_letter_writes;     /* broker/queues/dead_letters.c */
 
-    struct state_topic_survey *state_topic_survey; /* NULL until needed */
-
     /* A review applies new metadata to all leaders. The timer enforces a pause between reviews. */
     uint64_t reviewed_image_number;
     struct timer review_timer;

@@ -7,7 +7,8 @@ import signal
 import subprocess
 
 import runbook
-from cluster import NODES, Cluster, create, wait_for_replicas
+from cli import retry
+from cluster import NODES, Cluster, PlainMember, create, wait_for_replicas
 from node import CLI, WAIT_S, WEIR, Tests, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0, LEVEL_1
 from runbook import Machines
@@ -70,12 +71,25 @@ def readiness_of_an_old_node_follows_the_replicas():
         until(lambda: status() == 0)
 
 
+def a_new_node_applies_retention_under_a_controller_of_level_0():
+    """Only the new node checks retention in time. It has no vote, so it asks an old node about share groups."""
+    with Cluster(LEVEL_0) as cluster:
+        new = PlainMember(NODES + 1, cluster.folder, cluster.voters)
+        new.set({"log.retention.check.interval.ms": 100})
+        cluster.members.append(new)
+        new.start()
+        retry(cluster.at, "topic", "create", "t", "-p", "1", "-r", str(NODES + 1), "-c", "retention.ms=1000")
+        retry(cluster.at, "produce", "t", "expires")
+        until(lambda: "old records deleted" in new.logged())
+
+
 tests = Tests()
 if LAST and LEVEL_1 and LEVEL_0:
     tests.test(an_upgrade_is_rolled_back, LAST, LAST_LEVEL)
     tests.test(an_upgrade_is_rolled_back, LEVEL_1, 1)
     tests.test(an_upgrade_is_rolled_back, LEVEL_0, 0)
     tests.test(readiness_of_an_old_node_follows_the_replicas)
+    tests.test(a_new_node_applies_retention_under_a_controller_of_level_0)
 else:
     tests.skip("upgrades and rollbacks", "the earlier releases were not built")
 tests.end()

@@ -204,13 +204,12 @@ TEST(the_registry_is_refused_with_advice_below_level_2)
 
     for (int level = 0; level < 2; level++) {
         struct trio t = {.count = 3, .settings = levels[level], .arena = arena};
-        const int status = level == 0 ? 500 : 422;
 
         trio_start(&t);
         EXPECT(&t, post(&t, controller(&t), "s", INT_SCHEMA), 422, "upgrade all nodes");
-        EXPECT(&t, post(&t, follower(&t, 1), "s", INT_SCHEMA), status, "upgrade all nodes");
+        EXPECT(&t, post(&t, follower(&t, 1), "s", INT_SCHEMA), 422, "upgrade all nodes");
         t.at[controller(&t)].node->options.api_find = find_as_an_older_version;
-        EXPECT(&t, get(&t, follower(&t, 1), "GET /subjects"), status, "upgrade all nodes");
+        EXPECT(&t, get(&t, follower(&t, 1), "GET /subjects"), 422, "upgrade all nodes");
         trio_free(&t);
     }
 }

@@ -2,7 +2,10 @@
  *
  * CHECKED  No acknowledged record is deleted early. In the end every replica has deleted all of them.
  *          If the topic has a share group, no leader offers it a record that an earlier leader has deleted.
+ *          A replica that has missed the cluster's first share group deletes nothing by itself that expired after it.
  */
+#include "broker/core/node.h"
+#include "broker/image/internal_topics.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
 #include "schema/alter_share_group_offsets.h"
@@ -27,6 +30,8 @@ struct retention {
         int64_t start;
     } seen[CLUSTER_BROKERS_MAX];
     int32_t deleted_epoch;
+    uint64_t state_topic_us; /* when a replica first knew of share groups; 0: none has */
+    int64_t informed_start;  /* the highest log start of such a replica */
 };
 
 static void draw(struct world *w, void *state)
@@ -90,11 +95,43 @@ static void try_add_group(struct world *w)
     }
 }
 
+/* Any record that expires once there are share groups could be a retry. */
+static void check_outdated_replica(struct world *w, struct retention *r, int broker)
+{
+    const struct partition *p =
+        world_is_up(w, broker) ? script_replica(w->admin, broker, TOPIC, 0) : NULL;
+
+    if (p == NULL || p->log == NULL || p->core->image == NULL) {
+        return;
+    }
+    const int64_t start = plog_start(p->log);
+
+    if (!replica_is_replicated(&p->replica) ||
+        image_topic_by_name(p->core->image, SHARE_STATE_TOPIC) != NULL) {
+        r->informed_start = MAX(r->informed_start, start);
+        if (r->state_topic_us == 0 && replica_is_replicated(&p->replica)) {
+            r->state_topic_us = sim_now(w->sim);
+        }
+    }
+    for (int i = 0; r->state_topic_us > 0 && start > r->informed_start && i < r->count; i++) {
+        const uint64_t expiry_us = r->acked[i].sent_us + (uint64_t)r->retention_ms * MS_US;
+
+        SCENARIO_CHECK(r->acked[i].offset >= start || r->acked[i].offset < r->informed_start ||
+                           expiry_us <= r->state_topic_us + CLOCK_SLACK_US,
+                       "broker %d has deleted offset %" PRId64 " of " TOPIC
+                       " with outdated metadata",
+                       broker, r->acked[i].offset);
+    }
+}
+
 /* A full disk may delete without a stored log start. */
 static void watch(struct world *w, void *state)
 {
     struct retention *r = state;
 
+    for (int i = 0; i < w->cluster.count; i++) {
+        check_outdated_replica(w, r, i);
+    }
     for (int i = 0; r->has_group && i < w->cluster.count; i++) {
         const struct partition *p =
             world_is_up(w, i) ? script_replica(w->admin, i, TOPIC, 0) : NULL;
