@@ -165,10 +165,12 @@ static void send_remote(struct broker_call *call, int32_t node)
     peers_call(call->core, &call->remote, &message, left_us(call));
 }
 
-/* RegistrySync finds out whether this node's feature level is outdated. A node of level 0 refuses it as an unknown kind of message. */
+/* The requests of metadata_sync.c find out whether this node's feature level is outdated. A node of level 0 refuses them as an unknown kind of message. */
 static bool level_allows(const struct broker_call *call)
 {
-    return call->api == API_REGISTRY_SYNC || image_allows(call->core->image, FEATURE_LEVEL_1);
+    return call->api == API_REGISTRY_SYNC ||
+           (call->api == API_DESCRIBE_QUORUM && call->of_client == NULL) ||
+           image_allows(call->core->image, FEATURE_LEVEL_1);
 }
 
 static void send_call(struct broker_call *call)

@@ -2,6 +2,8 @@
  *
  * WHY      A reply serves only the waits that began before its request was sent. A later wait may follow a change that the reply
  *          does not include, so it needs the next request.
+ * UPGRADES A controller of feature level 1 lacks RegistrySync, so the high watermark of DescribeQuorum stands in. One of level 0 refuses
+ *          both. Its cluster has no share groups or schemas that this node could have missed.
  */
 #include "broker/calls/metadata_sync.h"
 
@@ -10,6 +12,7 @@
 #include "broker/core/node.h"
 #include "broker/image/image.h"
 #include "schema/apis.h"
+#include "schema/describe_quorum.h"
 #include "schema/registry_sync.h"
 
 enum {
@@ -17,6 +20,7 @@ enum {
     CALL_US = 1000 * 1000,
     CALL_ARENA_BYTES = 64 << 10,
     RETRY_US = 100 * US_PER_MS,
+    NO_VERSION = -1,
 };
 
 /* The waits of one core. A pending wait is in one of the three lists. */
@@ -27,6 +31,7 @@ struct metadata_syncs {
     struct list behind; /* waits that know which version they need */
     struct broker_call call;
     struct registry_sync_response reply;
+    struct describe_quorum_response quorum;
     struct arena arena;
     struct timer timer;
     uint64_t next_us; /* no request is sent before this time */
@@ -91,27 +96,76 @@ static void need_version(struct metadata_sync *sync, int64_t version)
 
 static void send_when_due(struct metadata_syncs *s);
 
-static void replied(struct broker_call *call, enum err e)
+/* With NO_VERSION the waits need another request. */
+static void end_request(struct metadata_syncs *s, int64_t version)
 {
-    struct metadata_syncs *s = CONTAINER_OF(call, struct metadata_syncs, call);
-    /* A controller without this request has no registry. */
-    const bool is_old = e == ERR_UNSUPPORTED;
-    const bool has_version = e == OK && s->reply.error_code == KAFKA_NONE;
-
     s->is_calling = false;
     list_for_each (&s->sent, link) {
         struct metadata_sync *sync = CONTAINER_OF(link, struct metadata_sync, link);
 
-        if (has_version || is_old) {
-            need_version(sync, has_version ? s->reply.metadata_version : 0);
+        if (version != NO_VERSION) {
+            need_version(sync, version);
         } else {
             move_to(sync, &s->unsent);
         }
     }
-    if (!has_version && !is_old) {
+    if (version == NO_VERSION) {
         s->next_us = s->core->now_us + RETRY_US;
     }
     send_when_due(s);
+}
+
+static void ask_controller(struct metadata_syncs *s, struct broker_call call)
+{
+    arena_reset(&s->arena);
+    s->call = call;
+    s->call.arena = &s->arena;
+    s->call.timeout_us = CALL_US;
+    broker_call_start(s->core, BROKER_CALL_ANY, &s->call);
+}
+
+static int64_t high_watermark_of(const struct describe_quorum_response *r)
+{
+    const struct describe_quorum_response_partition *p =
+        r->topics.len == 1 && r->topics.at[0].partitions.len == 1 ? r->topics.at[0].partitions.at
+                                                                  : NULL;
+
+    return p != NULL && p->error_code == KAFKA_NONE ? p->high_watermark : NO_VERSION;
+}
+
+static void quorum_described(struct broker_call *call, enum err e)
+{
+    struct metadata_syncs *s = CONTAINER_OF(call, struct metadata_syncs, call);
+
+    if (e == ERR_UNSUPPORTED) {
+        end_request(s, 0);
+    } else {
+        end_request(s, e == OK ? high_watermark_of(&s->quorum) : NO_VERSION);
+    }
+}
+
+static void describe_quorum(struct metadata_syncs *s)
+{
+    struct describe_quorum_request_partition partition = {0};
+    struct describe_quorum_request_topic topic = {.topic_name = BYTES("__cluster_metadata"),
+                                                  .partitions = {&partition, 1}};
+    const struct describe_quorum_request in = {.topics = {&topic, 1}};
+
+    ask_controller(
+        s, (struct broker_call){
+               .api = API_DESCRIBE_QUORUM, .in = &in, .out = &s->quorum, .done = quorum_described});
+}
+
+static void replied(struct broker_call *call, enum err e)
+{
+    struct metadata_syncs *s = CONTAINER_OF(call, struct metadata_syncs, call);
+    const bool has_version = e == OK && s->reply.error_code == KAFKA_NONE;
+
+    if (e == ERR_UNSUPPORTED) {
+        describe_quorum(s);
+    } else {
+        end_request(s, has_version ? s->reply.metadata_version : NO_VERSION);
+    }
 }
 
 static void send_when_due(struct metadata_syncs *s)
@@ -131,14 +185,9 @@ static void send_when_due(struct metadata_syncs *s)
     }
     s->is_calling = true;
     s->next_us = c->now_us + METADATA_SYNC_INTERVAL_US;
-    arena_reset(&s->arena);
-    s->call = (struct broker_call){.api = API_REGISTRY_SYNC,
-                                   .in = &no_fields,
-                                   .out = &s->reply,
-                                   .arena = &s->arena,
-                                   .timeout_us = CALL_US,
-                                   .done = replied};
-    broker_call_start(c, BROKER_CALL_ANY, &s->call);
+    ask_controller(
+        s, (struct broker_call){
+               .api = API_REGISTRY_SYNC, .in = &no_fields, .out = &s->reply, .done = replied});
 }
 
 static void timer_sends(struct timer *t)

@@ -31,6 +31,8 @@ struct retention_guard {
     struct metadata_sync sync;
     bool is_syncing, is_synced;
     int64_t expired_end_at_sync; /* when the sync began */
+    bool serves_since_sync;      /* without a break since the sync began */
+    bool knows_groups; /* such a sync succeeded, so any later group starts on this leader */
 };
 
 static bool has_share_state(const struct image *image)
@@ -134,6 +136,7 @@ static void synced(struct metadata_sync *sync, enum err e)
 
     if (e == OK) {
         guard->is_synced = true;
+        guard->knows_groups = guard->serves_since_sync;
         maintenance_retain(guard->partition);
     }
     guard->is_syncing = guard->is_synced = false;
@@ -145,19 +148,22 @@ static int64_t limit_without_share_state(struct retention_guard *guard)
 {
     struct partition *p = guard->partition;
     const struct plog_retention by_time = time_limit_of(p);
+    const bool is_tiered = p->settings.remote.enabled, serves = p->replica.role.serving;
 
-    if (!replica_is_replicated(&p->replica) || p->settings.remote.enabled) {
+    /* A tiered leader needs only one sync, because it cannot store a new start once it is deposed. */
+    if (!replica_is_replicated(&p->replica) || (is_tiered && (!serves || guard->knows_groups))) {
         return INT64_MAX;
     }
     if (!guard->is_syncing && !p->deleted && !p->core->stopping) {
         guard->expired_end_at_sync = plog_retained_from(p->log, &by_time, INT64_MAX);
-        if (guard->expired_end_at_sync > plog_start(p->log)) {
+        if (is_tiered || guard->expired_end_at_sync > plog_start(p->log)) {
             guard->is_syncing = true;
+            guard->serves_since_sync = serves;
             guard->sync.done = synced;
             metadata_sync_start(p->core, &guard->sync, SYNC_US);
         }
     }
-    return guard->is_synced ? guard->expired_end_at_sync : 0;
+    return guard->is_synced && !is_tiered ? guard->expired_end_at_sync : 0;
 }
 
 /* Starts to load the groups if necessary. A queue's share_leader holds retention back by itself. */
@@ -228,7 +234,7 @@ static void cancel_requests(struct partition_observer *o)
 
     close_map(guard);
     replica_confirm_cancel(&guard->partition->replica, &guard->confirmation);
-    guard->is_confirming = false;
+    guard->is_confirming = guard->serves_since_sync = guard->knows_groups = false;
 }
 
 /* The last leader may have deleted all records. New ones must not hide that from retention_guard_catch_up(). */

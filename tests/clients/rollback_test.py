@@ -71,9 +71,9 @@ def readiness_of_an_old_node_follows_the_replicas():
         until(lambda: status() == 0)
 
 
-def a_new_node_applies_retention_under_a_controller_of_level_0():
+def a_new_node_applies_retention_under_an_old_controller(release):
     """Only the new node checks retention in time. It has no vote, so it asks an old node about share groups."""
-    with Cluster(LEVEL_0) as cluster:
+    with Cluster(release) as cluster:
         new = PlainMember(NODES + 1, cluster.folder, cluster.voters)
         new.set({"log.retention.check.interval.ms": 100})
         cluster.members.append(new)
@@ -89,7 +89,8 @@ if LAST and LEVEL_1 and LEVEL_0:
     tests.test(an_upgrade_is_rolled_back, LEVEL_1, 1)
     tests.test(an_upgrade_is_rolled_back, LEVEL_0, 0)
     tests.test(readiness_of_an_old_node_follows_the_replicas)
-    tests.test(a_new_node_applies_retention_under_a_controller_of_level_0)
+    tests.test(a_new_node_applies_retention_under_an_old_controller, LEVEL_0)
+    tests.test(a_new_node_applies_retention_under_an_old_controller, LEVEL_1)
 else:
     tests.skip("upgrades and rollbacks", "the earlier releases were not built")
 tests.end()
