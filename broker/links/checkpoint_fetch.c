@@ -17,6 +17,7 @@ enum { DENIED_INTERVALS = 6, CAPTURE_MS = 10000 };
 #define WITHOUT_CHECKPOINTS                                                                       \
     "SQS queues, SNS subscriptions, users, access keys and the state of unfinished jobs are not " \
     "copied, and no consistent failover is possible. "
+#define TOO_NEW WITHOUT_CHECKPOINTS "Upgrade this cluster to the source's feature level."
 
 PRINTF_LIKE(3, 4)
 static void finish(struct checkpoint_fetch *f, enum fetch_outcome outcome, const char *format, ...)
@@ -39,6 +40,11 @@ static void decode(struct checkpoint_fetch *f)
         cluster_checkpoint_deinit(&cp);
         finish(f, FETCH_FAILED, "Cannot read the source's checkpoint: %s.",
                e != OK ? err_text(e) : "it is incomplete");
+        return;
+    }
+    if (cp.feature_level > image_feature_level(f->task->core->image)) {
+        cluster_checkpoint_deinit(&cp);
+        finish(f, FETCH_TOO_NEW, TOO_NEW);
         return;
     }
     cluster_checkpoint_deinit(&f->newest);
@@ -84,14 +90,14 @@ static void request(struct checkpoint_fetch *f)
     outbound_start(f->source, OUTBOUND_ANY_BROKER, &f->call);
 }
 
-static bool has_level(const struct api_versions_response *r)
+static int level_of(const struct api_versions_response *r)
 {
     for (int32_t i = 0; i < r->finalized_features.len; i++) {
         if (bytes_equal(r->finalized_features.at[i].name, WEIR_FEATURE_LEVEL)) {
-            return r->finalized_features.at[i].max_version_level >= FEATURE_LEVEL_7;
+            return r->finalized_features.at[i].max_version_level;
         }
     }
-    return false;
+    return FEATURE_LEVEL_0;
 }
 
 static void probed(struct outbound_call *call, enum err e)
@@ -103,8 +109,11 @@ static void probed(struct outbound_call *call, enum err e)
         finish(f, FETCH_UNREACHABLE, "Cannot get a checkpoint from the source: %s", call->reason);
     } else if (e != OK || !schema_source_is_weir(&f->probed)) {
         finish(f, FETCH_NOT_WEIR, "The source does not report Weir's feature level.");
-    } else if (!has_level(&f->probed) || !image_allows(t->core->image, FEATURE_LEVEL_7)) {
+    } else if (level_of(&f->probed) < FEATURE_LEVEL_7 ||
+               !image_allows(t->core->image, FEATURE_LEVEL_7)) {
         finish(f, FETCH_TOO_OLD, WITHOUT_CHECKPOINTS "Upgrade both clusters to feature level 7.");
+    } else if (level_of(&f->probed) > (int)image_feature_level(t->core->image)) {
+        finish(f, FETCH_TOO_NEW, TOO_NEW);
     } else if (!caller_allowed(t->caller, t->core->image, ACL_ALTER_CONFIGS, ACL_CLUSTER,
                                ACL_CLUSTER_NAME)) {
         finish(f, FETCH_DENIED,
@@ -170,7 +179,8 @@ static void tried(struct task *t)
     link_steps_state(steps, &link_checkpoint)->is_hidden = f->outcome == FETCH_NOT_WEIR;
     if (f->outcome == FETCH_DONE) {
         context->count = context->topic_count;
-    } else if (f->outcome == FETCH_TOO_OLD || f->outcome == FETCH_DENIED) {
+    } else if (f->outcome == FETCH_TOO_OLD || f->outcome == FETCH_TOO_NEW ||
+               f->outcome == FETCH_DENIED) {
         step_note(context, "%s", f->reason);
     } else if (f->outcome != FETCH_NOT_WEIR) {
         task_fail(t, "%s", f->reason);

@@ -13,6 +13,7 @@ enum fetch_outcome {
     FETCH_UNREACHABLE, /* it is unknown whether the source has checkpoints */
     FETCH_NOT_WEIR,
     FETCH_TOO_OLD,
+    FETCH_TOO_NEW, /* this cluster could not apply it */
     FETCH_DENIED,
     FETCH_FAILED,
     FETCH_DONE,

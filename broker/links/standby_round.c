@@ -250,7 +250,7 @@ static void fetched(struct task *t)
         set_mode(s, STANDBY_ON);
         notice_changes(s);
         standby_apply_newest(s, newest_applied);
-    } else if (outcome == FETCH_DENIED ||
+    } else if (outcome == FETCH_DENIED || outcome == FETCH_TOO_NEW ||
                (head_of(s) == NULL && (outcome == FETCH_NOT_WEIR || outcome == FETCH_TOO_OLD))) {
         turn_off(s, outcome == FETCH_TOO_OLD ? interval_us : OFF_INTERVALS * interval_us);
     } else if (outcome == FETCH_UNREACHABLE && s->mode == STANDBY_OFF) {

@@ -244,12 +244,28 @@ def a_new_link_is_waited_for(_):
         weir(west.at, *FAILOVER)
 
 
+def a_primary_that_is_upgraded_first_is_no_obstacle(_):
+    with regions("weir.feature.level.max=7") as (east, west):
+        leave_uncommitted(east)
+        link(west, east)
+        until(lambda: status(west.at, "dr")["checkpoint_state"] == "following")
+        east.set("weir.feature.level.max=8")
+        restart(east)
+        until(lambda: "feature level" in str(status(west.at, "dr")))
+        retry(east.at, "group", "seek", "later", "--topic", "orders", "-p", "0", "--to", "1", "--yes")
+        until(lambda: offsets(west, "later") == {0: 1})
+        east.kill9()
+        weir(west.at, *FAILOVER)
+        assert skip_nothing(west)
+
+
 def main():
     tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
     for test in (groups_without_a_commit_skip_nothing, only_a_completed_promotion_leaves_it_to_the_reset_policy,
                  a_rebalancing_group_keeps_its_topics, the_broker_refuses_if_topics_are_unknown, groups_beyond_the_notes_skip_nothing,
                  omitted_notes_do_not_count_as_none, an_unreadable_backlog_is_refused, groups_of_other_topics_are_no_obstacle,
-                 the_whole_backlog_is_checked_for_expiry, forgotten_notes_do_not_count_as_none, a_new_link_is_waited_for):
+                 the_whole_backlog_is_checked_for_expiry, forgotten_notes_do_not_count_as_none, a_new_link_is_waited_for,
+                 a_primary_that_is_upgraded_first_is_no_obstacle):
         if wanted in test.__name__:
             with tempfile.TemporaryDirectory(prefix="weir-test-") as name:
                 tests.test(test, pathlib.Path(name))
