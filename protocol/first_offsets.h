@@ -7,7 +7,8 @@
 
 #include "base/bytes.h"
 
-/* The source has no commit. A promotion deletes the offset, because it is like a restart of the consumers on the source. */
+/* The source has no commit. A promotion deletes the offset, because it is like a restart of the consumers on the source. Version 0.2.0
+ * does not delete it, so below feature level 5 the offset is -1, which clients read as no commit. */
 #define FIRST_OFFSET_UNCOMMITTED BYTES("weir-link:uncommitted")
 /* The source has a commit, which waits for its output. */
 #define FIRST_OFFSET_WAITING BYTES("weir-link:waiting")

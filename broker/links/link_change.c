@@ -348,8 +348,9 @@ bool link_change_is_settled(const struct metadata *m, struct link_change *c,
 
     c->needs_survey = false;
     c->link_id = link->link_id;
-    if (image_topic_by_name(image, OFFSETS_TOPIC) == NULL) {
-        return true; /* there are no groups */
+    if (!image_allows(image, FEATURE_LEVEL_5) ||
+        image_topic_by_name(image, OFFSETS_TOPIC) == NULL) {
+        return true; /* first offsets are -1, or there are no groups */
     }
     for (int32_t i = 0; i < image_record_count(image, RECORDS_MIRROR); i++) {
         const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, i);

@@ -6,6 +6,7 @@
 #include "broker/links/replay_search.h"
 
 #include "broker/image/internal_topics.h"
+#include "broker/image/topic_name.h"
 #include "broker/links/link_steps.h"
 #include "protocol/first_offsets.h"
 #include "schema/apis.h"
@@ -93,6 +94,22 @@ static void end_listed(struct task *t)
     next_offset(t);
 }
 
+/* Any client of the source can choose a group's name, and operators paste the command into a shell. */
+static void advise(struct replay_search *s, struct bytes topic)
+{
+    const struct bytes group = s->fetched.groups.at[s->group].group_id;
+    const bool is_plain = topic_name_is_valid(group) && group.at[0] != '-';
+    const struct bytes word = is_plain ? group : BYTES("GROUP"),
+                       rest = is_plain ? BYTES("") : group;
+
+    task_fail(&s->task,
+              "A group without a commit could read old records again. Finish the upgrade to "
+              "feature level 8, or choose its position on this cluster: `weir group seek %.*s "
+              "--topic %.*s -p %.*s --to end`%s%.*s.",
+              BYTES_ARG(word), BYTES_ARG(topic), BYTES_ARG(bytes_slice(s->found, 1, s->found.len)),
+              is_plain ? "" : ", where GROUP is ", SOURCE_TEXT(rest));
+}
+
 /* Returns false if the search waits or has ended. */
 static bool search_topic(struct replay_search *s, const struct mirror_record *mirror,
                          struct bytes name)
@@ -107,7 +124,7 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             give_up(&s->task);
             return false;
         }
-        if (!bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
+        if (p->committed_offset < 0 || !bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
             continue;
         }
         const int64_t copied_end = mirror_partition_offsets(mirror, p->partition_index).end_offset;
@@ -126,12 +143,7 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
     if (s->page.exhausted) {
         task_fail(&s->task, STEP_NO_MEMORY);
     } else if (s->found.len > 0) {
-        task_fail(&s->task,
-                  "A group without a commit could read old records again. Finish the upgrade to "
-                  "feature level 8, or choose its position on this cluster: `weir group seek %.*s "
-                  "--topic %.*s -p %.*s --to end`.",
-                  SOURCE_TEXT(s->fetched.groups.at[s->group].group_id), BYTES_ARG(name),
-                  BYTES_ARG(bytes_slice(s->found, 1, s->found.len)));
+        advise(s, name);
     } else {
         return true;
     }

@@ -1,6 +1,6 @@
 /* broker/links/replay_search.h: finds the first offsets (protocol/first_offsets.h) from which a group would read copied records.
  *
- * Below feature level 8 any coordinator may be, or may be replaced by, a version that keeps them after a promotion. A promotion and the
+ * At feature levels 5 to 7 any coordinator may be, or may be replaced by, a version that keeps them after a promotion. A promotion and the
  * deletion of a link therefore need a search that finds none. It changes nothing, so a failover still has all offsets. Any core.
  */
 #pragma once
@@ -35,7 +35,7 @@ struct replay_search {
 
 static inline bool replay_search_is_needed(const struct image *image)
 {
-    return !image_allows(image, FEATURE_LEVEL_8);
+    return image_allows(image, FEATURE_LEVEL_5) && !image_allows(image, FEATURE_LEVEL_8);
 }
 
 /* Searches the offsets of the mirrors that covers() accepts, and calls done() later. `s` must be zeroed, or have been started before. */

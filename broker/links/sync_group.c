@@ -156,6 +156,9 @@ static void plan_commit(struct group_sync *g)
             topics->at[topics->len++] = (struct offset_commit_request_topic){
                 .name = topic->name, .topic_id = p->topic_id, .partitions.at = out};
         }
+        if (p->is_uncommitted && !image_allows(g->step.context->image, FEATURE_LEVEL_5)) {
+            out->committed_offset = -1; /* see FIRST_OFFSET_UNCOMMITTED */
+        }
         out->partition_index = p->partition;
         out->committed_metadata = g->is_interim && !p->is_uncommitted && p->interim != p->offset
                                       ? FIRST_OFFSET_WAITING

@@ -13,6 +13,7 @@
 #include "broker/links/failover_notes.h"
 #include "broker/links/offset_sync.h"
 #include "protocol/acl.h"
+#include "protocol/link_notes.h"
 #include "schema/apis.h"
 
 enum {
@@ -301,6 +302,12 @@ static void note_uncommitted(struct step_context *context, const struct source_g
         if (g->consumers != CONSUMERS_NONE && !g->is_share && !g->knows_topics) {
             example = unknown++ == 0 ? g->id : example;
         }
+    }
+    if (count > 0 && !image_allows(context->image, FEATURE_LEVEL_5)) {
+        step_note(context, LINK_NOTE_UNCOMMITTED
+                  "these groups, and the upgrade is not finished. A coordinator of version 0.2.0 "
+                  "leaves them to their reset policy, which can skip records in a failover. To "
+                  "prevent that, set their offsets here with `weir group seek`.");
     }
     if (unknown > 0) {
         failover_notes_unknown(report_of(context), example, unknown);

@@ -120,22 +120,56 @@ def a_leader_gives_its_log_start_only_after_the_failover():
         until(lambda: first_offset(west, FIRST_OFFSET_REPLICA_ID)["offset"] == 0)
 
 
-def a_deletion_waits_for_the_promotion():
+def hold_offset(client):
     """An open transaction keeps the coordinator from deleting an offset."""
+    def init_producer():
+        client.call("find_coordinator", 1, key="t", key_type=1)
+        response = client.call("init_producer_id", 1, transactional_id="t", transaction_timeout_ms=300000)
+        return response["error_code"] == "NONE" and response
+    given = until(init_producer)
+    producer = {"transactional_id": "t", "producer_id": given["producer_id"], "producer_epoch": given["producer_epoch"]}
+    client.call("add_offsets_to_txn", 1, group_id="modern", **producer)
+    client.call("txn_offset_commit", 1, group_id="modern", **producer,
+                topics=[{"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 1}]}])
+    return producer
+
+
+def a_deletion_need_not_wait_at_level_4():
+    with regions("weir.feature.level.max=4") as (east, west), Client(west.at) as client:
+        leave_uncommitted(east)
+        link(west, east)
+        until(lambda: offsets(west, "modern") == {0: -1, 1: -1, 2: -1})
+        retry(west.at, "group", "seek", "modern", "--topic", "orders", "-p", "1", "--to", "start", "--yes")
+        await_round(east, west, "kept")
+        assert "Group modern" not in notes(west), notes(west)
+        producer = hold_offset(client)
+        weir(west.at, *PROMOTE)
+        weir(west.at, *DELETE)
+        client.call("end_txn", 1, committed=False, **producer)
+        until(lambda: offsets(west, "modern") == {1: 0})
+
+
+def those_of_level_4_outlast_the_upgrade():
+    for is_lost in (True, False):
+        with regions("weir.feature.level.max=4") as (east, west):
+            leave_uncommitted(east)
+            link(west, east)
+            until(lambda: offsets(west, "modern") and offsets(west, "classic") == {0: 1, 1: -1, 2: -1})
+            if is_lost:
+                east.kill9()
+            west.set("weir.feature.level.max=8")
+            restart(west)
+            if is_lost:
+                weir(west.at, *FAILOVER)
+            until(lambda: skip_nothing(west))
+
+
+def a_deletion_waits_for_the_promotion():
     with regions() as (east, west), Client(west.at) as client:
         leave_uncommitted(east)
         link(west, east, *PLAIN)
         until(lambda: skip_nothing(west))
-
-        def init_producer():
-            client.call("find_coordinator", 1, key="t", key_type=1)
-            response = client.call("init_producer_id", 1, transactional_id="t", transaction_timeout_ms=300000)
-            return response["error_code"] == "NONE" and response
-        given = until(init_producer)
-        producer = {"transactional_id": "t", "producer_id": given["producer_id"], "producer_epoch": given["producer_epoch"]}
-        client.call("add_offsets_to_txn", 1, group_id="modern", **producer)
-        client.call("txn_offset_commit", 1, group_id="modern", **producer,
-                    topics=[{"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 1}]}])
+        producer = hold_offset(client)
         weir(west.at, *PROMOTE)
         assert "not confirmed the promotion" in weir(west.at, *DELETE, expect=REFUSED)[1]
         client.call("end_txn", 1, committed=False, **producer)
@@ -227,7 +261,8 @@ def main():
         tests.skip("a full disk", obstacle)
     for test in (a_failover_follows_the_log_start, retention_pauses_after_a_failover, a_failed_last_round_keeps_them,
                  a_promotion_waits_for_the_upgrade, a_promotion_waits_for_a_seek, a_stopped_group_is_named,
-                 a_leader_gives_its_log_start_only_after_the_failover,
+                 a_leader_gives_its_log_start_only_after_the_failover, a_deletion_need_not_wait_at_level_4,
+                 those_of_level_4_outlast_the_upgrade,
                  a_deletion_waits_for_the_promotion, *(() if obstacle else (a_full_disk_ends_the_pause,))):
         if wanted in test.__name__:
             tests.test(test)

@@ -1,9 +1,10 @@
 /* tests/unit/link_replay_test.c: while older versions may run, a promotion leaves no first offset that makes a group read again.
  *
- * The simulator has only this version. tests/clients/mixed_promotion_test.py runs the older one.
+ * This covers feature levels 5 to 7. tests/clients/mixed_promotion_test.py covers level 4.
  */
 #include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
+#include "broker/links/replay_search.h"
 #include "protocol/first_offsets.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
@@ -63,7 +64,7 @@ static int64_t position(struct trio *t)
 static struct trio *start(struct link_stage *s, struct arena *arena, int64_t first_offset)
 {
     static const char *const held[] = {"weir.feature.level.max",
-                                       "4",
+                                       "6",
                                        "offsets.topic.replication.factor",
                                        "1",
                                        "offsets.topic.num.partitions",
@@ -177,5 +178,107 @@ TEST(link_replay_is_not_ruled_out_without_a_coordinator)
     stage_run_ms(t, AMPLE_MS);
     CHECK_EQ(delete_link(t).error_code, KAFKA_NONE);
     CHECK_EQ(position(t), -1);
+    link_stage_free(&s);
+}
+
+TEST(link_replay_advises_no_command_that_a_shell_would_misread)
+{
+    struct link_stage s;
+    struct trio *t = start(&s, arena, RECORDS);
+
+    commit(t, BYTES("billing; eu"), 0, FIRST_OFFSET_UNCOMMITTED, true);
+    promote(t);
+    CHECK(text_has(link_mirror(t, "jobs").message, "group seek GROUP --topic jobs -p 0 "));
+    CHECK(text_has(link_mirror(t, "jobs").message, "billing; eu"));
+    link_stage_free(&s);
+}
+
+struct probe {
+    struct replay_search search;
+    bool has_ended;
+};
+
+static bool covers_all(struct replay_search *s, const struct mirror_record *mirror)
+{
+    (void)s;
+    (void)mirror;
+    return true;
+}
+
+static void probe_ended(struct task *t)
+{
+    CONTAINER_OF(t, struct probe, search.task)->has_ended = true;
+}
+
+static void start_probe(struct trio *t, int node, struct probe *p)
+{
+    struct core *c = trio_enter(t, node, 0);
+
+    *p = (struct probe){0};
+    replay_search_start(&p->search, c, covers_all, probe_ended);
+    trio_leave(c);
+}
+
+/* The search must not pass. Returns true if it has found the group. */
+static bool end_probe(struct trio *t, int node, struct probe *p)
+{
+    AWAIT(t, p->has_ended);
+    CHECK(task_failure(&p->search.task) != NULL);
+    const bool has_found = strstr(p->search.task.failure, "group seek late") != NULL;
+    struct core *c = trio_enter(t, node, 0);
+
+    replay_search_end(&p->search);
+    trio_leave(c);
+    return has_found;
+}
+
+TEST(link_replay_is_not_ruled_out_without_memory)
+{
+    struct link_stage s;
+    struct trio *t = start(&s, arena, 0);
+    struct probe p;
+
+    for (int limits_page = 0; limits_page <= 1; limits_page++) {
+        size_t bytes = 0;
+
+        do {
+            bytes += 8 + bytes / 16;
+            start_probe(t, 0, &p);
+            (limits_page ? &p.search.page : p.search.task.arena)->bytes_max = bytes;
+        } while (!end_probe(t, 0, &p));
+        CHECK(bytes > 8);
+    }
+    link_stage_free(&s);
+}
+
+static int32_t coordinator(struct trio *t)
+{
+    const struct image_topic *offsets = stage_topic(t, OFFSETS_TOPIC);
+
+    return leader_of(offsets, group_partition_of(LATE, offsets->partition_count)).broker;
+}
+
+static bool has_coordinators(void *probe)
+{
+    return ((struct probe *)probe)->search.coordinators != NULL;
+}
+
+TEST(link_replay_is_not_ruled_out_if_a_coordinator_changes)
+{
+    struct link_stage s;
+    struct trio *t = start(&s, arena, 0);
+    const int lost = coordinator(t), node = (lost + 1) % 3;
+    struct probe p;
+
+    start_probe(t, node, &p);
+    CHECK(sim_run_until(t->sim, has_coordinators, &p, TRIO_PATIENCE_US));
+    for (int32_t i = 0; i < p.search.coordinator_count; i++) { /* as if the groups had just moved */
+        p.search.coordinators[i].broker = node;
+    }
+    (void)end_probe(t, node, &p);
+    start_probe(t, node, &p);
+    CHECK(sim_run_until(t->sim, has_coordinators, &p, TRIO_PATIENCE_US));
+    trio_down(t, lost);
+    CHECK(!end_probe(t, node, &p));
     link_stage_free(&s);
 }

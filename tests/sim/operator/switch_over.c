@@ -27,8 +27,8 @@ static bool send_heartbeat(struct estate *e, const char *group, int32_t epoch)
            out.error_code == KAFKA_NONE;
 }
 
-/* "Promote during an upgrade" of docs/upgrades.md: a group without a commit holds the promotion until its offsets are set. */
-static void promote_with_newcomers(struct estate *e)
+/* "Promote during an upgrade" of docs/upgrades.md: a group without a commit does not hold the promotion. */
+static void add_newcomers(struct estate *e)
 {
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
     const char *group = estate_text(e, "newcomers-%" PRIu64, sim_now(e->sim));
@@ -40,12 +40,6 @@ static void promote_with_newcomers(struct estate *e)
         estate_sleep(e, 500);
     }
     (void)send_heartbeat(e, group, LEAVES);
-    SCENARIO_CHECK(
-        shell_try(e, e->standby, "link promote dr --quiet-time 500ms --wait 10s").status != 0,
-        "a promotion leaves first offsets to coordinators that may be older");
-    (void)shell_until(
-        e, e->standby,
-        estate_text(e, "group seek %s --topic %s --to end --yes", group, topic_names[PLAIN]));
 }
 
 /* Reverses the link while one node is down, and rebuilds the quorum from that node. The other nodes return with their disks. The topics
@@ -87,7 +81,7 @@ bool run_switch_over(struct estate *e)
     }
     apps_work(e, 500);
     if (e->is_level_4 && draw_option(e->run, "uncommitted_group", 50)) {
-        promote_with_newcomers(e);
+        add_newcomers(e);
     }
     shell_step(e, e->standby, "link promote dr --quiet-time 500ms --wait 20s");
     model_check(e);

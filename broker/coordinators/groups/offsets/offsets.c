@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
+#include "broker/image/cluster_links.h"
 
 #include <stdlib.h>
 
@@ -186,7 +187,7 @@ static struct committed_offset *partition_get(struct groups *g, struct group *gr
         mem_counted_free(old);
     }
     *o = (struct committed_offset){.partition = partition,
-                                   .metadata_max = (uint32_t)metadata_len & (INT32_MAX >> 1)};
+                                   .metadata_max = (uint32_t)metadata_len & (INT32_MAX >> 2)};
     bool had_buckets = t->partitions.buckets != NULL;
 
     map_add(&t->partitions, hash_of(g, partition), &o->link);
@@ -248,6 +249,8 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     o->offset = value->offset;
     o->leader_epoch = value->leader_epoch;
     o->is_copied = value->weir_copied;
+    o->may_be_promoted = o->is_copied && o->offset == OFFSET_NONE &&
+                         image_mirror(groups_image(g), o->topic_id) == NULL;
     o->has_mark = mark_bytes > 0;
     if (o->has_mark) {
         mark.epoch = value->weir_partition_epoch;

@@ -276,11 +276,12 @@ static bool skips_copy(struct commit *c, int32_t topic, int32_t at, struct bytes
     if (old == NULL || offsets_of_other_topic(old, t->id)) {
         return false;
     }
-    if (!old->is_copied && old->offset > in->committed_offset) {
-        c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_OUT_OF_RANGE;
+    if (!old->is_copied && marks_first_offset(metadata) &&
+        (in->committed_offset == old->offset || in->committed_offset == OFFSET_NONE)) {
         return true;
     }
-    if (!old->is_copied && old->offset == in->committed_offset && marks_first_offset(metadata)) {
+    if (!old->is_copied && old->offset > in->committed_offset) {
+        c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_OUT_OF_RANGE;
         return true;
     }
     return old->is_copied && old->offset == in->committed_offset &&

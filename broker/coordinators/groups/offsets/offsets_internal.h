@@ -27,9 +27,11 @@ struct committed_offset {
     int32_t partition;
     int32_t leader_epoch; /* of the last record read; -1: not known */
     uint32_t metadata_len;
-    uint32_t metadata_max : 30; /* sharing a word saves 16 bytes in the allocator */
+    uint32_t metadata_max : 29; /* sharing a word saves 16 bytes in the allocator */
     bool is_copied : 1;         /* by a cluster link */
-    bool has_mark : 1;          /* few offsets have one, so it follows the metadata */
+    bool
+        may_be_promoted : 1; /* a copied -1 that the end of its link must not move to the log start */
+    bool has_mark : 1;       /* few offsets have one, so it follows the metadata */
     uint8_t metadata[];
 };
 

@@ -43,7 +43,7 @@ static enum offset_check check_of(const struct groups *g, const struct image_top
         marks_first_offset(offsets_metadata(o))) {
         const struct mirror_record *m = image_mirror(groups_image(g), t->id);
 
-        if (m != NULL && m->state == MIRROR_PROMOTED &&
+        if ((m == NULL ? o->may_be_promoted : m->state == MIRROR_PROMOTED) &&
             bytes_equal(offsets_metadata(o), FIRST_OFFSET_UNCOMMITTED)) {
             return OFFSET_CHECK_PROMOTED;
         }
@@ -114,8 +114,10 @@ static void list_topic(const struct groups *g, const struct group *group,
 
     map_for_each(&topic->partitions, link)
     {
-        const struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
+        struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
 
+        o->may_be_promoted |=
+            o->offset == OFFSET_NONE && check_of(g, t, o) == OFFSET_CHECK_PROMOTED;
         if (l->count < l->max && offsets_is_unchecked(g, t, o) && l->skip-- <= 0) {
             l->out[l->count++] = (struct unchecked_offset){
                 .check = check_of(g, t, o),
