@@ -199,3 +199,15 @@ SCENARIO(band_files_store_the_used_end_after_an_error, SIM_FEW_SEEDS)
         wipe(&m);
     }
 }
+
+/* Without the used end, the load would drop the block that has both deleted records and an open transaction. */
+SCENARIO(band_files_keep_ids_while_the_used_end_is_unreadable, SIM_FEW_SEEDS)
+{
+    struct machine m = machine_of(run);
+    struct band_files f = {.log_start = 1, .log_end = END, .first_open = 2, .rules.window_ms = 1};
+
+    ASSERT(band_files_write_used_end(m.env, DIR, 1) == OK && write_block(&m, 0, true) == OK);
+    fail_once(&m, SIM_DISK_READ, 1, ERR_IO);
+    SCENARIO_CHECK(band_files_load(m.env, DIR, &f) == ERR_IO, "the read error is ignored");
+    check_durable(&m, BAND_BLOCK_RECORDS);
+}

@@ -540,11 +540,17 @@ void bands_stage_end(struct bands_stage *s)
 
 enum kafka_error bands_stage_trim(struct bands_stage *s, int leader)
 {
+    const int64_t end = partition_high_watermark(bands_stage_partition(s, leader));
+
+    return bands_stage_trim_to(s, leader, bands_stage_last_duplicate(s, end));
+}
+
+enum kafka_error bands_stage_trim_to(struct bands_stage *s, int leader, int64_t offset)
+{
     struct delete_records_request rq;
     struct delete_records_response rs;
 
-    s->deleted_to =
-        bands_stage_last_duplicate(s, partition_high_watermark(bands_stage_partition(s, leader)));
+    s->deleted_to = offset;
     delete_records_request_init(&rq);
     rq.timeout_ms = 10000;
     rq.topics = delete_records_request_topics_new(s->cluster.run->arena, 1);

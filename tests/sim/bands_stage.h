@@ -82,3 +82,4 @@ int64_t bands_stage_due_ms(const struct bands_stage *s, int64_t offset);
 int64_t bands_stage_last_duplicate(const struct bands_stage *s, int64_t end);
 /* Deletes the originals of some duplicates that no reader has passed yet. */
 enum kafka_error bands_stage_trim(struct bands_stage *s, int leader);
+enum kafka_error bands_stage_trim_to(struct bands_stage *s, int leader, int64_t offset);

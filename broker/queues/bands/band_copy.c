@@ -50,6 +50,18 @@ bool band_copy_is_being_added(const struct partition *p)
     return false;
 }
 
+bool band_copy_has_source(const struct partition *p)
+{
+    const struct image_partition *now = assignment_of(p);
+
+    for (int32_t i = 0; now != NULL && i < now->replica_count; i++) {
+        if (now->replicas[i] != p->core->node->broker_id && !reassignment_adds(now, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The first offset that is neither indexed nor gone from the local log. */
 static int64_t next_record(const struct band_index *x)
 {

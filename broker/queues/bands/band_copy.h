@@ -48,6 +48,8 @@ struct band_copy {
 
 /* True while a move is adding this replica. */
 bool band_copy_is_being_added(const struct partition *p);
+/* True if the partition has another replica that no move is still adding. */
+bool band_copy_has_source(const struct partition *p);
 /* Starts a copy unless one is running. The log has no records from the end of the index up to `empty_end`. */
 void band_copy_start(struct band_index *x, int64_t empty_end);
 /* Call when the log has no records up to this offset. Returns true if that has started a copy, because they may have been erased. */

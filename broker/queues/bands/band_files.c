@@ -322,7 +322,7 @@ void band_files_note_synced(struct env *env, const char *dir, int64_t end)
     }
 }
 
-/* Sets *end to INT64_MAX if the file is damaged. */
+/* Sets *end to INT64_MAX if the file is damaged, or its read fails. */
 static enum err read_end(struct env *env, const char *dir, const char *name, int64_t *end)
 {
     uint8_t bytes[END_FILE_BYTES];
@@ -339,7 +339,7 @@ static enum err read_end(struct env *env, const char *dir, const char *name, int
 
     (void)env_close(env, file);
     *end = is_valid ? (int64_t)wire_load_u64(bytes) : INT64_MAX;
-    return e == ERR_IO ? OK : e;
+    return e;
 }
 
 /* ---- loading ---- */
@@ -356,6 +356,15 @@ static int64_t loaded_end(const struct band_files *files)
 static bool syncs_removals(const struct band_files *files)
 {
     return files->rules.window_ms > 0 || !files->allows_abort;
+}
+
+/* May a read error drop the blocks that are not loaded yet? */
+static bool may_drop_unread(const struct band_files *files)
+{
+    const bool is_in_log = MAX(loaded_end(files), 0) >= files->log_start;
+
+    return files->rules.window_ms == 0 ||
+           (!files->retries_reads && (is_in_log || files->has_source));
 }
 
 /* Blocks may be missing below the log start, because a copy leaves out those without ids. */
@@ -419,7 +428,7 @@ static enum err load_file(struct env *env, const char *dir, int64_t name, struct
     path_of(dir, name, path);
     TRY(env_open(env, path, ENV_OPEN_WRITE, &file));
     enum err e = load_blocks(env, file, &place, files);
-    if (e == ERR_CORRUPT || e == ERR_IO) {
+    if (e == ERR_CORRUPT || (e == ERR_IO && may_drop_unread(files))) {
         *damaged = true;
         e = env_truncate(env, file, place.position);
         e = e == OK && syncs_removals(files) ? env_sync(env, file) : e;
@@ -459,12 +468,25 @@ static enum err load_ids(struct env *env, const char *dir, struct band_files *fi
     return OK;
 }
 
+/* If the file is damaged, any block may rely on any transaction. That drops blocks only if one is open. */
+static enum err load_used_end(struct env *env, const char *dir, const struct band_files *files,
+                              int64_t *end)
+{
+    const enum err e = read_end(env, dir, OUTCOMES, end);
+
+    return e == ERR_IO && *end == INT64_MAX &&
+                   (files->first_open == INT64_MAX || may_drop_unread(files))
+               ? OK
+               : e;
+}
+
 /* An unreadable file is removed, because a later load might read it. */
 static enum err load_synced_end(struct env *env, const char *dir, struct band_files *files)
 {
-    TRY(read_end(env, dir, SYNCED, &files->synced.end));
+    const enum err e = read_end(env, dir, SYNCED, &files->synced.end);
+
     if (files->synced.end != INT64_MAX) {
-        return OK;
+        return e;
     }
     files->synced.end = 0;
     return remove_name(env, dir, SYNCED);
@@ -493,8 +515,7 @@ enum err band_files_load(struct env *env, const char *dir, struct band_files *fi
     int64_t used_end = 0;
     enum err e = list_files(env, dir, &names);
 
-    /* If this file is damaged, any block may rely on any transaction. */
-    e = e == OK && is_listed(&names, OUTCOMES) ? read_end(env, dir, OUTCOMES, &used_end) : e;
+    e = e == OK && is_listed(&names, OUTCOMES) ? load_used_end(env, dir, files, &used_end) : e;
     files->allows_abort = e == OK && used_end <= files->first_open;
     if (!files->allows_abort) {
         files->log_end = MIN(files->log_end, MAX(files->first_open, files->log_start));

@@ -34,6 +34,8 @@ struct band_sync {
 struct band_files {
     int64_t log_start, log_end;
     int64_t first_open; /* where the oldest open transaction begins, or INT64_MAX */
+    bool retries_reads; /* a read error may be transient */
+    bool has_source;    /* another replica should have the ids */
     bool allows_abort; /* set, also by a failed load, once no block relies on an open transaction */
     struct band_synced synced;
     int64_t
@@ -46,7 +48,8 @@ struct band_files {
 };
 
 /* Loads files->blocks and files->ids. Loading stops at the first block that is damaged, missing, past the end of the log or
- * dependent on a lost marker, and the rest of the index is removed from disk. */
+ * dependent on a lost marker, and the rest of the index is removed from disk. An unreadable block counts as damaged. But with
+ * de-duplication it fails the load with ERR_IO if files->retries_reads is set, or if its ids may exist nowhere else. */
 enum err band_files_load(struct env *env, const char *dir, struct band_files *files);
 /* Writes an encoded block at `place`. Returns ERR_NOT_FOUND if the directory does not exist yet. May also return ERR_NOSPACE or
  * ERR_IO. */

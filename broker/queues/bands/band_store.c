@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 enum { BLOCKS_BYTES_MAX = 1 << 30, FILE_BYTES = 1 << 20, IDLE_US = 10 * US_PER_S };
+enum { LOAD_RETRIES = 10 }; /* after so many, a read error counts as permanent */
 
 enum task_kind {
     TASK_LOAD,
@@ -282,6 +283,7 @@ static void looked_up(struct band_index *x, struct band_task *t, enum err e)
 static void report_loss(const struct partition *p, const struct band_files *files)
 {
     if (files->lost_end > files->synced.end && files->rules.window_ms > 0) {
+        p->core->stats.queue_index_losses++;
         log_error(
             "the index files of a queue are damaged or missing, and the log cannot rebuild them; "
             "unless another replica has their de-duplication ids, a repeat is delivered",
@@ -302,6 +304,7 @@ static void file_task_done(struct band_index *x, struct band_task *t, enum err e
     if (t->kind == TASK_LOAD) {
         ASSERT(x->state != BAND_INDEX_LOADED);
         report_loss(x->partition, &t->files);
+        x->load_errors = e == ERR_IO ? x->load_errors + 1 : 0;
         x->outcomes.allows_abort = t->files.allows_abort;
         x->state = e == OK || e == ERR_NOT_FOUND ? BAND_INDEX_UNLOADED : BAND_INDEX_LOAD_FAILED;
     }
@@ -377,6 +380,8 @@ static void load(struct band_index *x)
                           .files = {.log_start = plog_start(log),
                                     .log_end = plog_durable_end(log),
                                     .first_open = band_outcomes_first_open(x->partition),
+                                    .retries_reads = x->load_errors < LOAD_RETRIES,
+                                    .has_source = band_copy_has_source(x->partition),
                                     .rules = band_index_id_rules(x->partition)}};
 
     t.is_moved = t.files.rules.window_ms > 0 &&
@@ -453,8 +458,11 @@ static void maintain_files(struct band_index *x)
         needed = MIN(needed, x->last_file);
     }
     if (needed > x->removed_below) {
+        /* Only a retry in the same file durably removes what a failed append has left there. */
+        const bool retries = x->has_write_failed && x->next.file >= needed;
+
         x->removed_below = needed;
-        x->next.position = x->saved > 0 ? x->next.position : 0;
+        x->next.position = x->saved > 0 || retries ? x->next.position : 0;
         x->file_task = task_start(x, (struct band_task){.kind = TASK_REMOVE, .offset = needed});
     } else if (x->has_unsynced_files && x->partition->settings.queue.dedup_ms > 0) {
         sync_next(x);

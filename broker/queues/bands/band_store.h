@@ -28,6 +28,7 @@ struct band_index {
     enum band_index_state state;
     struct band_table table; /* empty unless the state is LOADED */
     uint64_t generation;     /* the number of loads */
+    uint64_t load_errors;    /* consecutive loads that have failed with ERR_IO */
     struct core_chore chore;
     struct timer retry;
     uint64_t warned_us;
