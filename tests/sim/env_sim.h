@@ -124,6 +124,7 @@ uint32_t sim_node_handle_count(const struct sim_node *n);
 /* Nothing gets from `from` to `to` any more; connections freeze, and are reset when it takes too long. */
 void sim_net_cut(struct sim_node *from, struct sim_node *to);
 void sim_net_cut_both(struct sim_node *a, struct sim_node *b);
+bool sim_net_is_cut(struct sim_node *from, struct sim_node *to);
 void sim_net_heal(struct sim_node *from, struct sim_node *to);
 void sim_net_heal_all(struct sim *s);
 /* Segments from `from` to `to` wait until so long from now, then come in order. */

@@ -379,6 +379,11 @@ void sim_net_cut(struct sim_node *from, struct sim_node *to)
     say(from, to, "link cut");
 }
 
+bool sim_net_is_cut(struct sim_node *from, struct sim_node *to)
+{
+    return link_of(from, to)->cut;
+}
+
 void sim_net_cut_both(struct sim_node *a, struct sim_node *b)
 {
     sim_net_cut(a, b);

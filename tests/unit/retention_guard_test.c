@@ -7,20 +7,13 @@ TEST(queue_limits_a_full_node_without_the_controller_deletes_only_what_its_leade
 {
     struct trio t = {.count = 3, .arena = arena};
 
-    stage_start(&t, NULL, NULL);
-    for (int i = 0; stage_leader(&t) == image_controller_id(trio_image(&t, 0)); i++) {
-        const int both = stage_leader(&t);
-
-        CHECK(i < 30);
-        trio_down(&t, both);
-        stage_run_ms(&t, 3000);
-        trio_up(&t, both);
-        stage_run_ms(&t, 3000);
-    }
+    trio_start(&t);
+    stage_create(&t, BYTES("first"), NULL); /* the controller leads this one */
+    stage_create(&t, JOBS, NULL);
     const int controller = image_controller_id(trio_image(&t, 0)),
-              next = (controller + 1) % t.count;
-    const int full = next == stage_leader(&t) ? (next + 1) % t.count : next;
+              full = 3 - controller - stage_leader(&t);
 
+    CHECK(stage_leader(&t) != controller);
     fill_disk_of(&t, full);
     sim_net_cut_both(t.at[full].machine, t.at[controller].machine);
     stage_run_ms(&t, 3000);

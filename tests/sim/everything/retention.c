@@ -2,9 +2,8 @@
  *
  * CHECKED  No acknowledged record is deleted early. In the end every replica has deleted all of them.
  *          If the topic has a share group, no leader offers it a record that an earlier leader has deleted.
- *          A replica that has missed the cluster's first share group deletes nothing by itself that expired after it.
+ *          A replica that knows of no share group keeps what expires while it is cut off, because the first group may have begun.
  */
-#include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
@@ -30,8 +29,7 @@ struct retention {
         int64_t start;
     } seen[CLUSTER_BROKERS_MAX];
     int32_t deleted_epoch;
-    uint64_t state_topic_us; /* when a replica first knew of share groups; 0: none has */
-    int64_t informed_start;  /* the highest log start of such a replica */
+    uint64_t reached_us[CLUSTER_BROKERS_MAX]; /* when the broker last had a link from another one */
 };
 
 static void draw(struct world *w, void *state)
@@ -95,31 +93,27 @@ static void try_add_group(struct world *w)
     }
 }
 
-/* Any record that expires once there are share groups could be a retry. */
-static void check_outdated_replica(struct world *w, struct retention *r, int broker)
+static void check_if_cut_off(struct world *w, struct retention *r, int broker)
 {
+    for (int i = 0; i < w->cluster.count; i++) {
+        if (i != broker &&
+            !sim_net_is_cut(w->cluster.brokers[i].machine, w->cluster.brokers[broker].machine)) {
+            r->reached_us[broker] = sim_now(w->sim);
+            return;
+        }
+    }
     const struct partition *p =
         world_is_up(w, broker) ? script_replica(w->admin, broker, TOPIC, 0) : NULL;
 
-    if (p == NULL || p->log == NULL || p->core->image == NULL) {
+    if (p == NULL || !replica_is_replicated(&p->replica) ||
+        image_topic_by_name(p->core->image, SHARE_STATE_TOPIC) != NULL) {
         return;
     }
-    const int64_t start = plog_start(p->log);
-
-    if (!replica_is_replicated(&p->replica) ||
-        image_topic_by_name(p->core->image, SHARE_STATE_TOPIC) != NULL) {
-        r->informed_start = MAX(r->informed_start, start);
-        if (r->state_topic_us == 0 && replica_is_replicated(&p->replica)) {
-            r->state_topic_us = sim_now(w->sim);
-        }
-    }
-    for (int i = 0; r->state_topic_us > 0 && start > r->informed_start && i < r->count; i++) {
+    for (int i = 0; i < r->count && r->acked[i].offset < plog_start(p->log); i++) {
         const uint64_t expiry_us = r->acked[i].sent_us + (uint64_t)r->retention_ms * MS_US;
 
-        SCENARIO_CHECK(r->acked[i].offset >= start || r->acked[i].offset < r->informed_start ||
-                           expiry_us <= r->state_topic_us + CLOCK_SLACK_US,
-                       "broker %d has deleted offset %" PRId64 " of " TOPIC
-                       " with outdated metadata",
+        SCENARIO_CHECK(expiry_us <= r->reached_us[broker] + CLOCK_SLACK_US,
+                       "broker %d has deleted offset %" PRId64 " of " TOPIC " while it was cut off",
                        broker, r->acked[i].offset);
     }
 }
@@ -130,7 +124,7 @@ static void watch(struct world *w, void *state)
     struct retention *r = state;
 
     for (int i = 0; i < w->cluster.count; i++) {
-        check_outdated_replica(w, r, i);
+        check_if_cut_off(w, r, i);
     }
     for (int i = 0; r->has_group && i < w->cluster.count; i++) {
         const struct partition *p =
