@@ -7,8 +7,8 @@
 #include "broker/checkpoint/definitions_apply.h"
 #include "broker/checkpoint/subtask.h"
 #include "broker/image/backup_restore.h"
-#include "broker/image/config_view.h"
 #include "broker/image/sqs_catalog.h"
+#include "broker/image/topic_defaults.h"
 #include "broker/metadata/metadata_apply.h"
 #include "broker/metadata/metadata_state.h"
 #include "broker/metadata/used_names.h"
@@ -54,7 +54,7 @@ static bool is_carried_setting(const struct config_record *r)
            !config_is_secret(r->name);
 }
 
-/* The keys, passwords and listeners of one broker. Only their names are carried, so that a restore can list them. */
+/* The settings of one broker. Only their names are carried, so that a restore can list them. */
 static bool is_named_setting(const struct config_record *r)
 {
     if (r->resource_type != RESOURCE_BROKER || r->resource_name.len == 0) {
@@ -63,8 +63,7 @@ static bool is_named_setting(const struct config_record *r)
     const struct config_name name = config_name_of(r->name);
     const enum config_key key = name.of_listener ? config_listener_key(r->name) : name.key;
 
-    return key != CONFIG_KEY_COUNT && key != CONFIG_CORDONED_LOG_DIRS &&
-           config_info(key)->mode == CONFIG_PER_BROKER;
+    return key != CONFIG_KEY_COUNT && key != CONFIG_CORDONED_LOG_DIRS;
 }
 
 bool definitions_has_topic(const struct image *image, const struct image_topic *t)
@@ -169,7 +168,6 @@ static struct saved_topics_topic save_topic(const struct image *image, const str
 static enum err write_topics(struct core *c, const struct image *image, struct arena *arena,
                              struct cluster_checkpoint *cp)
 {
-    const struct config_view view = config_view_of(c->config, image);
     struct saved_topics saved = {
         .allows_everyone = config_bool(c->config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND),
         .defaults = saved_topics_configs_new(arena, TOPIC_CONFIG_KEY_COUNT),
@@ -178,7 +176,7 @@ static enum err write_topics(struct core *c, const struct image *image, struct a
     saved.defaults.len = saved.topics.len = 0;
     for (enum topic_config_key key = 0; key < TOPIC_CONFIG_KEY_COUNT && !arena->exhausted; key++) {
         enum config_level from;
-        const struct bytes value = topic_config_default(&view, key, arena, &from);
+        const struct bytes value = topic_default_of_cluster(c->config, image, key, arena, &from);
 
         if (from != CONFIG_LEVEL_DEFAULT && value.at != NULL) {
             saved.defaults.at[saved.defaults.len++] = (struct saved_topics_config){

@@ -6,9 +6,9 @@
 #include "broker/links/new_mirror.h"
 
 #include "broker/config/config_value.h"
-#include "broker/image/config_view.h"
 #include "broker/image/cordon.h"
 #include "broker/image/restore_pauses.h"
+#include "broker/image/topic_defaults.h"
 #include "broker/security/authorizer.h"
 
 enum { CONFIG_SOURCE_TOPIC = 1, RESTORED_BYTES_MAX = 4096 };
@@ -94,7 +94,6 @@ struct update_mirrors_request_configs new_mirror_configs(const struct config *co
                                                          const struct source_topic *topic,
                                                          struct arena *arena)
 {
-    const struct config_view view = config_view_of(config, image);
     struct update_mirrors_request_configs configs = update_mirrors_request_configs_new(
         arena, COUNT_OF(deleting_settings) + COUNT_OF(tiering_settings));
     const int32_t room = MIN(configs.len, (int32_t)COUNT_OF(deleting_settings));
@@ -103,7 +102,6 @@ struct update_mirrors_request_configs new_mirror_configs(const struct config *co
     for (int32_t i = 0; i < room; i++) {
         const enum topic_config_key key = deleting_settings[i].key;
         const struct describe_configs_response_config *from = source_config(topic, key, arena);
-        enum config_level level;
 
         if (from == NULL && deleting_settings[i].keeping == NULL) {
             continue;
@@ -111,7 +109,7 @@ struct update_mirrors_request_configs new_mirror_configs(const struct config *co
         const struct bytes value =
             from != NULL ? from->value : bytes_of(deleting_settings[i].keeping);
         if ((from != NULL && from->config_source == CONFIG_SOURCE_TOPIC) ||
-            !bytes_equal(value, topic_config_default(&view, key, arena, &level))) {
+            !topic_default_is(config, image, key, value, arena)) {
             configs.at[configs.len].name = bytes_of(topic_config_info(key)->name);
             configs.at[configs.len++].value = value;
         }

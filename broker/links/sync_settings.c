@@ -9,7 +9,7 @@
 #include "broker/links/link_steps.h"
 
 #include "broker/controller/queue_limits.h"
-#include "broker/image/config_view.h"
+#include "broker/image/topic_defaults.h"
 #include "broker/links/new_mirror.h"
 #include "broker/links/source_query.h"
 #include "protocol/retention_settings.h"
@@ -84,11 +84,9 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
                    const struct describe_configs_response_config *from, struct bytes *wanted)
 {
     const struct core *c = s->step.context->core;
-    const struct config_view view = config_view_of(c->config, c->image);
     enum topic_config_key key = topic_config_find(from->name);
     bool is_override = from->config_source == SOURCE_TOPIC;
     struct bytes why = BYTES_NULL;
-    enum config_level level;
 
     if (key == TOPIC_CONFIG_KEY_COUNT) {
         why = BYTES("Weir has no such setting.");
@@ -101,8 +99,7 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
         is_override &= s->step.context->is_dry_run;
     } else if (!is_override &&
                (!follows_source_default(key) ||
-                bytes_equal(from->value,
-                            topic_config_default(&view, key, s->step.task.arena, &level)))) {
+                topic_default_is(c->config, c->image, key, from->value, s->step.task.arena))) {
         *wanted = BYTES_NULL;
         return true;
     } else if (from->value.at == NULL) {
@@ -124,7 +121,6 @@ static bool endangers_kept(struct settings_sync *s, const struct link_topic *top
                            const struct describe_configs_response_config *from, struct bytes own)
 {
     const struct core *c = s->step.context->core;
-    const struct config_view view = config_view_of(c->config, c->image);
     const struct mirror_record *mirror =
         topic->local == NULL ? NULL : image_mirror(c->image, topic->local->id);
     enum config_level level;
@@ -133,8 +129,8 @@ static bool endangers_kept(struct settings_sync *s, const struct link_topic *top
         return false;
     }
     if (own.at == NULL) {
-        own =
-            topic_config_default(&view, topic_config_find(from->name), s->step.task.arena, &level);
+        own = topic_default_of_cluster(c->config, c->image, topic_config_find(from->name),
+                                       s->step.task.arena, &level);
     }
     const bool deletes_more = setting_deletes_more(from->name, own, from->value);
 

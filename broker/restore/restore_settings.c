@@ -5,10 +5,10 @@
  */
 #include "broker/restore/restore_plan.h"
 
-#include "broker/image/config_view.h"
 #include "broker/image/cordon.h"
 #include "broker/image/queue_expiry.h"
 #include "broker/image/restore_pauses.h"
+#include "broker/image/topic_defaults.h"
 #include "broker/security/owner.h"
 
 static struct bytes value_in(struct saved_topics_configs configs, struct bytes name)
@@ -48,10 +48,8 @@ static struct bytes value_of(struct restore_plan *p, const struct saved_topics_t
 {
     struct task *t = &p->reader.store.task;
     const struct config_info *info = topic_config_info(key);
-    const struct config_view view = config_view_of(t->core->config, t->core->image);
     const struct bytes name = bytes_of(info->name), own = value_in(saved->configs, name);
     struct bytes before = value_in(p->topics.defaults, name);
-    enum config_level level;
 
     if (is_dropped(p, name)) {
         return BYTES_NULL;
@@ -66,7 +64,7 @@ static struct bytes value_of(struct restore_plan *p, const struct saved_topics_t
         before = bytes_of(info->default_text);
     }
     if (own.at != NULL || before.at == NULL ||
-        bytes_equal(before, topic_config_default(&view, key, t->arena, &level))) {
+        topic_default_is(t->core->config, t->core->image, key, before, t->arena)) {
         return own;
     }
     restore_plan_say(p, &p->notes, "the topics keep the old cluster's default %s=%.*s", info->name,

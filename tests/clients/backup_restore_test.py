@@ -214,6 +214,25 @@ def a_damaged_object_holds_the_restore_until_the_operator_decides(store, setting
         assert consume(new.at, "again") == ["precious"]
 
 
+def overrides_of_single_brokers_shorten_no_retention():
+    """Whichever broker takes the checkpoint or plans the restore, it has the wrong value for one of the two limits."""
+    def override(cluster, *limits):
+        for member, (hours, gigabytes) in zip(cluster.members, limits):
+            retry(cluster.at, "config", "set", "--broker", str(member.number), f"log.retention.ms={hours * 3600000}",
+                  f"log.retention.bytes={gigabytes << 30}")
+
+    with directory() as (_, settings):
+        with Cluster().set(*settings) as old:
+            override(old, (9, 1), (1, 9), (2, 2))
+            retry(old.at, "topic", "create", "orders")
+            checkpoint(old.at)
+        with Cluster().set(*settings) as new:
+            override(new, (9, 9), (9, 1), (1, 9))
+            output = "".join(weir(new.at, *RESTORE, "--all"))
+            for text in f"default retention.ms={9 * 3600000}", f"default retention.bytes={9 << 30}", "log.retention.ms of broker 2":
+                assert text in output, output
+
+
 def retention_rests_while_the_restore_waits_for_its_owner():
     with directory() as (store, settings):
         with Node(*settings) as old:
@@ -472,6 +491,7 @@ tests.test(a_deleted_queue_comes_back_with_its_progress)
 with lost_secured_cluster() as lost:
     tests.test(records_do_not_come_back_without_their_protection, *lost)
     tests.test(a_damaged_object_holds_the_restore_until_the_operator_decides, *lost)
+tests.test(overrides_of_single_brokers_shorten_no_retention)
 tests.test(retention_rests_while_the_restore_waits_for_its_owner)
 tests.test(groups_that_have_not_committed_skip_nothing)
 tests.test(risks_need_consent)
