@@ -2,7 +2,7 @@
  *
  * WHY      A reply serves only the waits that began before its request was sent. A later wait may follow a change that the reply
  *          does not include, so it needs the next request.
- * UPGRADES A controller of feature level 1 lacks RegistrySync, so the high watermark of DescribeQuorum stands in. One of level 0 refuses
+ * UPGRADES A controller of feature level 1 lacks RegistrySync, so it is asked for DescribeQuorum's high watermark. One of level 0 refuses
  *          both. Its cluster has no share groups or schemas that this node could have missed.
  */
 #include "broker/calls/metadata_sync.h"

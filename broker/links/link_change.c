@@ -231,7 +231,14 @@ static void refuse_replay(struct checkpoint_wait *w)
 
     link_change_refuse(
         c, KAFKA_POLICY_VIOLATION,
-        arena_format(c->rq->arena, "Nothing was changed. %s", w->replays.task.failure));
+        arena_format(c->rq->arena, "Nothing was changed. %s%s", w->replays.task.failure,
+                     c->searches_skips
+                         ? " A failover accepts that with " LINK_FORCE_ADVICE
+                           "; then start the consumers with auto.offset.reset=earliest."
+                         : ""));
+    if (c->result_count != NULL) {
+        *c->result_count = 0;
+    }
     request_release(c->rq);
 }
 
@@ -278,7 +285,8 @@ static bool is_affected(struct replay_search *s, const struct mirror_record *mir
         return bsearch(&mirror->topic_id, c->promoted.at, (size_t)c->promoted.len,
                        sizeof(*c->promoted.at), compare_ids) != NULL;
     }
-    return uuid_equal(mirror->link_id, c->link_id) && mirror->state == MIRROR_PROMOTED;
+    return uuid_equal(mirror->link_id, c->link_id) &&
+           (mirror->state == MIRROR_PROMOTED) != c->searches_skips;
 }
 
 /* A promotion is not retried here, because the task must first check the source again. */
@@ -286,7 +294,10 @@ static void replays_searched(struct task *t)
 {
     struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, replays.task);
 
-    if (task_failure(t) == NULL) {
+    if (task_failure(t) == NULL && w->change->searches_skips) {
+        w->change->has_no_skips = true;
+        submit(w->change);
+    } else if (task_failure(t) == NULL) {
         w->change->settled_version = w->replays.version;
         submit(w->change);
     } else if (w->change->promoted.len > 0) {
@@ -301,8 +312,10 @@ static void start_survey(struct task *t)
 {
     struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, task);
 
-    if (replay_search_is_needed(t->core->image)) {
-        replay_search_start(&w->replays, t->core, is_affected, replays_searched);
+    if (w->change->searches_skips || replay_search_is_needed(t->core->image)) {
+        replay_search_start(&w->replays, t->core,
+                            w->change->searches_skips ? SEARCH_SKIPS : SEARCH_REPLAYS, is_affected,
+                            replays_searched);
         return;
     }
     task_reset(&w->survey.task);
@@ -341,25 +354,39 @@ static void await_checkpoint(struct link_change *c)
     (c->needs_survey ? start_survey : ask_task)(&c->wait->task);
 }
 
+/* Returns true if decide() must wait for a search. A link with a checkpoint or stored notes has read the groups at a higher level. */
+static bool awaits_skip_search(const struct image *image, struct link_change *c,
+                               const struct link_record *link)
+{
+    c->searches_skips = !c->has_no_skips && !link_skips_step(link, &link_sync_offsets) &&
+                        image_topic_by_name(image, OFFSETS_TOPIC) != NULL &&
+                        image_link_checkpoint(image, link->link_id) == NULL &&
+                        !bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD);
+    c->is_waiting = c->needs_survey = c->searches_skips;
+    return c->is_waiting;
+}
+
 bool link_change_is_settled(const struct metadata *m, struct link_change *c,
                             const struct link_record *link)
 {
     const struct image *image = metadata_draft(m);
+    bool has_promoted = false, has_others = false;
 
-    c->needs_survey = false;
     c->link_id = link->link_id;
-    if (!image_allows(image, FEATURE_LEVEL_5) ||
-        image_topic_by_name(image, OFFSETS_TOPIC) == NULL) {
-        return true; /* first offsets are -1, or there are no groups */
-    }
     for (int32_t i = 0; i < image_record_count(image, RECORDS_MIRROR); i++) {
         const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, i);
 
-        c->needs_survey |= uuid_equal(mirror->link_id, link->link_id) &&
-                           mirror->state == MIRROR_PROMOTED &&
-                           mirror->revision >= c->settled_version;
+        if (uuid_equal(mirror->link_id, link->link_id)) {
+            has_promoted |=
+                mirror->state == MIRROR_PROMOTED && mirror->revision >= c->settled_version;
+            has_others |= mirror->state != MIRROR_PROMOTED;
+        }
     }
-    c->is_waiting = c->needs_survey;
+    if (has_others && awaits_skip_search(image, c, link)) {
+        return false;
+    }
+    c->is_waiting = c->needs_survey = has_promoted && image_allows(image, FEATURE_LEVEL_5) &&
+                                      image_topic_by_name(image, OFFSETS_TOPIC) != NULL;
     return !c->is_waiting;
 }
 
@@ -389,6 +416,11 @@ bool link_change_is_applied(const struct metadata *m, struct link_change *c,
         return true;
     }
     c->link_id = link->link_id;
+    if (!image_allows(metadata_draft(m), FEATURE_LEVEL_5) &&
+        link_count_read_only(metadata_draft(m), link) > 0 &&
+        awaits_skip_search(metadata_draft(m), c, link)) {
+        return false;
+    }
     c->is_waiting = head != NULL ? head->revision != c->applied_revision
                                  : !knows_topics && !link_skips_step(link, &link_sync_offsets) &&
                                        link_count_read_only(metadata_draft(m), link) > 0;
@@ -424,7 +456,7 @@ static void decided(struct metadata_change *change)
 
 static void submit(struct link_change *c)
 {
-    c->is_waiting = false;
+    c->is_waiting = c->needs_survey = c->searches_skips = false;
     c->change = (struct metadata_change){.decide = decide, .done = decided, .confirms = true};
     audit_change_submit(c->rq, &c->change);
 }

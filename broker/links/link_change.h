@@ -29,6 +29,8 @@ struct link_change {
     int64_t applied_revision;
     bool has_asked, lacks_topics; /* the task has said whether it knows what all groups read */
     bool has_given_up, needs_survey;
+    bool searches_skips,
+        has_no_skips;           /* the survey is a search with SEARCH_SKIPS; it has found none */
     struct uuid_array promoted; /* the topics that this change would promote, sorted */
     int64_t settled_version; /* the coordinators have applied the promotions before this metadata */
 };
@@ -47,7 +49,7 @@ const struct link_record *link_change_find(const struct metadata *m, struct link
 bool link_change_is_applied(const struct metadata *m, struct link_change *c,
                             const struct link_record *link);
 /* The same for a deletion. Returns false if a coordinator may still have a first offset of a promoted topic. Without the mirror record
- * it would keep that offset, as after a failover. */
+ * it would keep that offset, as after a failover. Likewise for a first offset of -1 in any other topic, which it would delete. */
 bool link_change_is_settled(const struct metadata *m, struct link_change *c,
                             const struct link_record *link);
 /* The same for the promotion of these topics, which it sorts and keeps. Returns false if an older coordinator could leave a group at a

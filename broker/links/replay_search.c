@@ -23,8 +23,9 @@ static struct replay_search *search_of(struct task *t)
 static void give_up(struct task *t)
 {
     task_fail(t,
-              "The link cannot tell whether a group would read old records again, because a group "
-              "coordinator or a partition is unavailable. See `weir cluster health`.");
+              "The link cannot tell whether a group would %s, because a group "
+              "coordinator or a partition is unavailable. See `weir cluster health`.",
+              search_of(t)->target == SEARCH_SKIPS ? "skip records" : "read old records again");
     search_of(t)->done(t);
 }
 
@@ -98,16 +99,19 @@ static void end_listed(struct task *t)
 static void advise(struct replay_search *s, struct bytes topic)
 {
     const struct bytes group = s->fetched.groups.at[s->group].group_id;
+    const bool skips = s->target == SEARCH_SKIPS;
     const bool is_plain = topic_name_is_valid(group) && group.at[0] != '-';
     const struct bytes word = is_plain ? group : BYTES("GROUP"),
                        rest = is_plain ? BYTES("") : group;
 
-    task_fail(&s->task,
-              "A group without a commit could read old records again. Finish the upgrade to "
-              "feature level 8, or choose its position on this cluster: `weir group seek %.*s "
-              "--topic %.*s -p %.*s --to end`%s%.*s.",
-              BYTES_ARG(word), BYTES_ARG(topic), BYTES_ARG(bytes_slice(s->found, 1, s->found.len)),
-              is_plain ? "" : ", where GROUP is ", SOURCE_TEXT(rest));
+    task_fail(
+        &s->task,
+        "A group without a commit could %s its position on this cluster: `weir group seek %.*s "
+        "--topic %.*s -p %.*s --to %s`%s%.*s.",
+        skips ? "skip records, because the link last read it during an upgrade. Choose"
+              : "read old records again. Finish the upgrade to feature level 8, or choose",
+        BYTES_ARG(word), BYTES_ARG(topic), BYTES_ARG(bytes_slice(s->found, 1, s->found.len)),
+        skips ? "start" : "end", is_plain ? "" : ", where GROUP is ", SOURCE_TEXT(rest));
 }
 
 /* Returns false if the search waits or has ended. */
@@ -124,7 +128,12 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             give_up(&s->task);
             return false;
         }
-        if (p->committed_offset < 0 || !bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
+        if ((p->committed_offset < 0) != (s->target == SEARCH_SKIPS) ||
+            !bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
+            continue;
+        }
+        if (s->target == SEARCH_SKIPS) {
+            compare(s, 0); /* even an empty partition can get records before the group starts */
             continue;
         }
         const int64_t copied_end = mirror_partition_offsets(mirror, p->partition_index).end_offset;
@@ -278,11 +287,12 @@ static void synced(struct task *t)
     next_node(t);
 }
 
-void replay_search_start(struct replay_search *s, struct core *c, replay_filter *covers,
-                         task_step *done)
+void replay_search_start(struct replay_search *s, struct core *c, enum search_target target,
+                         replay_filter *covers, task_step *done)
 {
     replay_search_end(s);
-    *s = (struct replay_search){.covers = covers, .done = done, .found = BYTES("")};
+    *s = (struct replay_search){
+        .target = target, .covers = covers, .done = done, .found = BYTES("")};
     arena_init(&s->page, link_arena_bytes_max(c));
     task_init(&s->task, c, link_arena_bytes_max(c));
     s->task.on_error = call_failed;

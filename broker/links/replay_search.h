@@ -1,7 +1,10 @@
 /* broker/links/replay_search.h: finds the first offsets (protocol/first_offsets.h) from which a group would read copied records.
  *
  * At feature levels 5 to 7 any coordinator may be, or may be replaced by, a version that keeps them after a promotion. A promotion and the
- * deletion of a link therefore need a search that finds none. It changes nothing, so a failover still has all offsets. Any core.
+ * deletion of a link therefore need a search that finds none. It changes nothing, so a failover still has all offsets.
+ *
+ * Those from below level 5 are -1, and protect a group only once a coordinator of this version has moved them after the failover. So a
+ * failover at such a level, and the deletion of a link that may still have them, need a search for those. Any core.
  */
 #pragma once
 
@@ -13,6 +16,8 @@
 #include "schema/list_offsets.h"
 #include "schema/offset_fetch.h"
 
+enum search_target { SEARCH_REPLAYS, SEARCH_SKIPS };
+
 struct replay_search;
 typedef bool replay_filter(struct replay_search *s, const struct mirror_record *mirror);
 
@@ -21,6 +26,7 @@ struct replay_search {
     int64_t version;  /* of the metadata with which the search began */
 
     /* Private. */
+    enum search_target target;
     replay_filter *covers;
     task_step *done;
     struct leader *coordinators; /* by partition; the broker is -1 once it has been searched */
@@ -39,7 +45,7 @@ static inline bool replay_search_is_needed(const struct image *image)
 }
 
 /* Searches the offsets of the mirrors that covers() accepts, and calls done() later. `s` must be zeroed, or have been started before. */
-void replay_search_start(struct replay_search *s, struct core *c, replay_filter *covers,
-                         task_step *done);
+void replay_search_start(struct replay_search *s, struct core *c, enum search_target target,
+                         replay_filter *covers, task_step *done);
 /* Cancels the search and frees its memory. May be repeated, and called on a zeroed search. */
 void replay_search_end(struct replay_search *s);

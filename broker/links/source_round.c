@@ -354,7 +354,7 @@ static void final_steps_ended(struct link_steps *steps)
         return;
     }
     link_round_enter(&t->source_round, ROUND_SEARCHING_REPLAYS);
-    replay_search_start(&t->replays, t->core, is_being_promoted, replays_searched);
+    replay_search_start(&t->replays, t->core, SEARCH_REPLAYS, is_being_promoted, replays_searched);
 }
 
 static void replays_searched(struct task *task)

@@ -304,10 +304,11 @@ static void note_uncommitted(struct step_context *context, const struct source_g
         }
     }
     if (count > 0 && !image_allows(context->image, FEATURE_LEVEL_5)) {
-        step_note(context, LINK_NOTE_UNCOMMITTED
-                  "these groups, and the upgrade is not finished. A coordinator of version 0.2.0 "
-                  "leaves them to their reset policy, which can skip records in a failover. To "
-                  "prevent that, set their offsets here with `weir group seek`.");
+        step_note(
+            context, LINK_NOTE_UNCOMMITTED
+            "these groups, and the upgrade is not finished. A coordinator of version 0.2.0 "
+            "leaves them to their reset policy, which can skip records in a failover. So a "
+            "failover needs --force until you set their offsets here with `weir group seek`.");
     }
     if (unknown > 0) {
         failover_notes_unknown(report_of(context), example, unknown);

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """No group reads old records after a promotion in a cluster that also runs the last release. WEIR_OLD names its binary."""
 import contextlib
+import re
 
-from cli import retry, weir
+from cli import REFUSED, retry, weir
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, leave_uncommitted, link, offsets
 from first_offsets_test import DELETE
@@ -70,11 +71,37 @@ def a_failover_skips_nothing():
             until(lambda: positions(west) == FROM_START)
 
 
+def a_failover_is_refused_until_the_offsets_are_set():
+    with standby() as (east, west):
+        east.kill9()
+        install(west, LAST, *west.brokers)
+        assert "could skip records" in weir(west.at, *DELETE, "--failover", expect=REFUSED)[1]
+        for _ in "classic", "modern":
+            advice = re.search(r"`weir (group seek .*?)`", weir(west.at, *FAILOVER, expect=REFUSED)[1])[1]
+            weir(west.at, *advice.split(), "--yes")
+        weir(west.at, *FAILOVER)
+        weir(west.at, *DELETE)
+        assert positions(west) == FROM_START
+
+
+def a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover():
+    with standby() as (east, west):
+        east.kill9()
+        install(west, LAST, *west.brokers)
+        weir(west.at, *FAILOVER, "--force")
+        assert "could skip records" in weir(west.at, *DELETE, expect=REFUSED)[1]
+        install(west, WEIR, *west.brokers)
+        retry(west.at, *DELETE)
+        assert positions(west) == FROM_START
+
+
 tests = Tests()
 if LAST:
     tests.test(a_promotion_after_a_rollback_repeats_nothing)
     tests.test(a_promotion_does_not_wait_for_the_upgrade)
     tests.test(a_failover_skips_nothing)
+    tests.test(a_failover_is_refused_until_the_offsets_are_set)
+    tests.test(a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover)
 else:
     tests.skip("the last release", "it was not built")
 tests.end()

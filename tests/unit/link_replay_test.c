@@ -215,7 +215,7 @@ static void start_probe(struct trio *t, int node, struct probe *p)
     struct core *c = trio_enter(t, node, 0);
 
     *p = (struct probe){0};
-    replay_search_start(&p->search, c, covers_all, probe_ended);
+    replay_search_start(&p->search, c, SEARCH_REPLAYS, covers_all, probe_ended);
     trio_leave(c);
 }
 
