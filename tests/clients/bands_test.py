@@ -172,6 +172,11 @@ def ids_outlive_their_records(node):
         assert next_offsets(member) == [offset + 2]
 
 
+def no_synced_end_is_left_for_a_rollback(node):
+    ids_outlive_their_records(node)
+    assert not glob.glob(f"{node.data}/data/topics/trimmed/*/synced")
+
+
 def lost_ids_are_reported(node):
     message = "the index files of a queue are damaged or missing"
     ids_outlive_their_records(node)
@@ -205,6 +210,8 @@ def main():
                  only_a_purge_drops_scheduled_jobs):
         with Node() as node:
             tests.test(test, node)
+    with Node("weir.feature.level.max=4") as node:
+        tests.test(no_synced_end_is_left_for_a_rollback, node)
     tests.end()
 
 

@@ -286,7 +286,6 @@ enum err band_files_sync(struct env *env, const char *dir, struct band_sync *s)
     }
     TRY(sync_file(env, dir, file, s));
     s->synced.file = s->synced.end < s->written_end ? file + 1 : file;
-    band_files_note_synced(env, dir, s->synced.end);
     return OK;
 }
 

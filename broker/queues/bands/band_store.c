@@ -35,7 +35,7 @@ struct band_task {
     struct band_lookup lookup;
     struct band_place place;
     int64_t used_end; /* for WRITE; 0 if it is stored already */
-    bool syncs;
+    bool syncs, notes_synced;
     int64_t end; /* the end of the block, for WRITE */
     struct band_sync sync;
     bool is_moved; /* for LOAD; see mark_moved() */
@@ -154,12 +154,16 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
     case TASK_WRITE:
         TRY(t->used_end > 0 ? band_files_write_used_end(env, dir, t->used_end) : OK);
         TRY(band_files_write(env, dir, t->place, buf_view(&t->bytes), t->syncs));
-        if (t->syncs) {
+        if (t->syncs && t->notes_synced) {
             band_files_note_synced(env, dir, t->end);
         }
         return OK;
     case TASK_SYNC:
-        return band_files_sync(env, dir, &t->sync);
+        TRY(band_files_sync(env, dir, &t->sync));
+        if (t->notes_synced && !t->sync.is_removed) {
+            band_files_note_synced(env, dir, t->sync.synced.end);
+        }
+        return OK;
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
     case TASK_CLEAR:
@@ -403,6 +407,12 @@ void band_store_look_up(struct band_index *x)
     x->table.lookup = (struct band_lookup){0};
 }
 
+/* After a rollback, version 0.2.0 could rewrite blocks below the synced end without syncing them. */
+static bool may_note_synced(const struct band_index *x)
+{
+    return x->partition->core->feature_level >= FEATURE_LEVEL_5;
+}
+
 static void write_next(struct band_index *x)
 {
     const struct band_block *b = band_table_at(&x->table, x->saved);
@@ -416,6 +426,7 @@ static void write_next(struct band_index *x)
     }
     t.place.file = t.place.position == 0 ? b->summary.first : t.place.file;
     t.end = b->summary.end;
+    t.notes_synced = may_note_synced(x);
     t.used_end = x->outcomes.unsaved_used_end;
     t.syncs = x->partition->settings.queue.dedup_ms > 0;
     t.place.bytes = (uint32_t)t.bytes.len;
@@ -430,7 +441,8 @@ static void sync_next(struct band_index *x)
                                    .is_removed = x->removed_below > x->last_file,
                                    .is_retry = x->has_write_failed};
 
-    x->file_task = task_start(x, (struct band_task){.kind = TASK_SYNC, .sync = sync});
+    x->file_task = task_start(
+        x, (struct band_task){.kind = TASK_SYNC, .sync = sync, .notes_synced = may_note_synced(x)});
 }
 
 size_t band_store_unsaved(const struct band_index *x)
