@@ -54,6 +54,32 @@ struct bytes topic_default_of_cluster(const struct config *c, const struct image
     return result;
 }
 
+static int64_t longer(int64_t a, int64_t b)
+{
+    return a < 0 || b < 0 ? -1 : MAX(a, b);
+}
+
+void topic_default_retention(const struct config *c, const struct image *i, int64_t *ms,
+                             int64_t *bytes)
+{
+    struct config_view view = config_view_of(c, i);
+    struct topic_settings s;
+
+    topic_settings_resolve(&view, (struct own_configs){0}, &s);
+    *ms = s.retention_ms;
+    *bytes = s.retention_bytes;
+    for (int32_t k = 0; i != NULL && k < image_broker_count(i); k++) {
+        const struct own_configs overrides = overrides_of(i, image_broker_at(i, k));
+
+        if (!image_broker_at(i, k)->only_controls && overrides.at != view.broker.at) {
+            view.broker = overrides;
+            topic_settings_resolve(&view, (struct own_configs){0}, &s);
+            *ms = longer(*ms, s.retention_ms);
+            *bytes = longer(*bytes, s.retention_bytes);
+        }
+    }
+}
+
 bool topic_default_is(const struct config *c, const struct image *i, enum topic_config_key key,
                       struct bytes value, struct arena *arena)
 {

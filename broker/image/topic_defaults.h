@@ -11,6 +11,9 @@
 struct bytes topic_default_of_cluster(const struct config *c, const struct image *i,
                                       enum topic_config_key key, struct arena *arena,
                                       enum config_level *from);
+/* The same for retention.ms and retention.bytes, as numbers. If `i` is NULL, only the node's configuration counts. */
+void topic_default_retention(const struct config *c, const struct image *i, int64_t *ms,
+                             int64_t *bytes);
 /* True if a topic that does not set the key gets this value on every broker, also on one that joins later. */
 bool topic_default_is(const struct config *c, const struct image *i, enum topic_config_key key,
                       struct bytes value, struct arena *arena);

@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/image/topic_defaults.h"
 #include "broker/partition/mirror_log.h"
 #include "broker/tiering/remote_list.h"
 #include "broker/tiering/remote_rebuild.h"
@@ -162,16 +163,27 @@ static void add_config(struct topic_draft *d, struct bytes name, struct bytes va
 }
 
 /* A shorter default of this cluster would delete the restored records. */
-static void keep_retention(struct topic_draft *d, struct bytes name, int64_t before, int64_t here)
+static void keep_retention(struct topic_draft *d, const struct core *c, enum topic_config_key key,
+                           int64_t before, int64_t here)
 {
-    if (find_config(d, name) == NULL && MAX(before, -1) != MAX(here, -1)) {
-        add_config(d, name, arena_format(d->arena, "%" PRId64, before));
-        note(d,
-             arena_format(d->arena,
-                          "%.*s is set to %" PRId64 ", because this cluster's default of %" PRId64
-                          " may not be the old one's",
-                          BYTES_ARG(name), before, here));
+    const struct bytes name = bytes_of(topic_config_info(key)->name);
+    const struct bytes value = arena_format(d->arena, "%" PRId64, MAX(before, -1));
+
+    if (find_config(d, name) != NULL ||
+        topic_default_is(c->config, c->image, key, value, d->arena)) {
+        return;
     }
+    add_config(d, name, value);
+    note(d,
+         MAX(before, -1) == MAX(here, -1)
+             ? arena_format(d->arena,
+                            "%.*s is set to %" PRId64
+                            ", because some brokers override this cluster's default",
+                            BYTES_ARG(name), before)
+             : arena_format(d->arena,
+                            "%.*s is set to %" PRId64 ", because this cluster's default of %" PRId64
+                            " may not be the old one's",
+                            BYTES_ARG(name), before, here));
 }
 
 static void choose_replicas(struct topic_draft *d, const struct image *image, int16_t wanted)
@@ -219,9 +231,9 @@ void topic_draft_finish(struct topic_draft *d, const struct core *c,
     if (d->cluster_id.at == NULL) {
         assume_settings(d, c->image);
     }
-    keep_retention(d, BYTES("retention.ms"), knows_defaults ? source->heartbeat.retention_ms : -1,
-                   here.ms);
-    keep_retention(d, BYTES("retention.bytes"),
+    keep_retention(d, c, TOPIC_CONFIG_RETENTION_MS,
+                   knows_defaults ? source->heartbeat.retention_ms : -1, here.ms);
+    keep_retention(d, c, TOPIC_CONFIG_RETENTION_BYTES,
                    knows_defaults ? source->heartbeat.retention_bytes : -1, here.bytes);
     if (find_config(d, BYTES("remote.storage.enable")) == NULL) {
         add_config(d, BYTES("remote.storage.enable"), BYTES("true"));

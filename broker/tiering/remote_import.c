@@ -112,8 +112,12 @@ static void check_settings(struct remote_import *im, const struct remote_manifes
     struct own_configs configs = {m->configs, m->config_count};
     struct bytes ms = own_config(configs, BYTES("retention.ms"));
     struct bytes size = own_config(configs, BYTES("retention.bytes"));
-    struct retention_limits defaults = retention_defaults(j->core, j->image);
-    struct retention_limits stored = {limit_of(ms, defaults.ms), limit_of(size, defaults.bytes)};
+    const struct config_view view = config_view_of(j->core->config, j->image);
+    struct topic_settings defaults;
+
+    topic_settings_resolve(&view, (struct own_configs){0}, &defaults);
+    struct retention_limits stored = {limit_of(ms, defaults.retention_ms),
+                                      limit_of(size, defaults.retention_bytes)};
     struct retention_limits own = {topic->settings.retention_ms, topic->settings.retention_bytes};
 
     if (t->session->has_state &&

@@ -7,8 +7,8 @@
 #include "broker/tiering/tiered_log.h"
 
 #include "base/log.h"
-#include "broker/image/config_view.h"
 #include "broker/image/restore_pauses.h"
+#include "broker/image/topic_defaults.h"
 #include "broker/partition/trim.h"
 #include "storage/retention.h"
 #include "storage/store.h"
@@ -17,11 +17,10 @@ enum { TRIM_US = 20 * 1000 * 1000 };
 
 struct retention_limits retention_defaults(const struct core *c, const struct image *image)
 {
-    struct config_view view = config_view_of(c->config, image);
-    struct topic_settings s;
+    struct retention_limits limits;
 
-    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &s);
-    return (struct retention_limits){s.retention_ms, s.retention_bytes};
+    topic_default_retention(c->config, image, &limits.ms, &limits.bytes);
+    return limits;
 }
 
 bool retention_defaults_differ(const struct core *c, const struct image *a, const struct image *b)

@@ -46,7 +46,7 @@ struct retention_limits {
     int64_t ms, bytes;
 };
 
-/* Returns the limits of a topic that sets none. If `image` is NULL, only the node's configuration counts. Any core. */
+/* Returns the longest limits that any broker gives a topic that sets none. If `image` is NULL, only the node's configuration counts. Any core. */
 struct retention_limits retention_defaults(const struct core *c, const struct image *image);
 bool retention_defaults_differ(const struct core *c, const struct image *a, const struct image *b);
 /* Returns true if `a` may keep records that `b` deletes. */

@@ -477,6 +477,25 @@ def a_backup_gets_no_later_topic_without_its_acls():
         assert consume(node.at, "secret") == ["s"]
 
 
+def overrides_of_single_brokers_shorten_no_retention():
+    longest = 987654321
+
+    def override(cluster, *limits):
+        for member, (ms, size) in zip(cluster.members, limits):
+            retry(cluster.at, "config", "set", "--broker", str(member.number), f"log.retention.ms={ms}", f"log.retention.bytes={size}")
+
+    with directory() as (store, settings):
+        with Cluster().set(*settings) as old:
+            override(old, (longest, 9999999), (9999999, longest), (9999999, 9999999))
+            retry(old.at, "topic", "create", "orders", *TIERED)
+            archive(old.at, "orders", "a")
+            until(lambda: longest.to_bytes(8, "big") * 2 in next(store.glob("clusters/*/heartbeat")).read_bytes())
+        with Cluster().set(*settings) as new:
+            override(new, (longest, longest), (longest, 9999999), (9999999, longest))
+            output = "".join(weir(new.at, "remote", "restore", "orders"))
+            assert output.count(f"is set to {longest}") == 2, output
+
+
 def a_backup_does_not_apply_its_shorter_default_retention():
     with directory() as (store, settings), Node(*settings, "log.retention.bytes=1000") as node:
         weir(node.at, "topic", "create", "orders", *TIERED)
@@ -741,6 +760,7 @@ tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)
 tests.test(a_copy_of_three_nodes_deletes_nothing_at_level_4)
 tests.test(a_backup_gets_no_later_topic_without_its_acls)
+tests.test(overrides_of_single_brokers_shorten_no_retention)
 tests.test(a_backup_does_not_apply_its_shorter_default_retention)
 tests.test(a_cut_transaction_is_found_far_back_at_level_4)
 tests.test(cut_transactions_get_their_markers)
