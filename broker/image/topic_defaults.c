@@ -1,4 +1,7 @@
-/* broker/image/topic_defaults.c: compares the brokers' views of the settings. */
+/* broker/image/topic_defaults.c: compares the brokers' views of the settings.
+ *
+ * Any broker may run a backup, a restore or a link, so the result must not depend on that broker's own overrides.
+ */
 #include "broker/image/topic_defaults.h"
 
 #include <stdio.h>

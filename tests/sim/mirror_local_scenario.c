@@ -1,4 +1,7 @@
-/* tests/sim/mirror_local_scenario.c: markers, deletions, a hanging disk and an election on the mirror's own cluster. */
+/* tests/sim/mirror_local_scenario.c: markers, deletions, a hanging disk and an election on the mirror's own cluster.
+ *
+ * mirror_fetch_scenario.c has the faults of the source.
+ */
 #include "broker/partition/marker.h"
 #include "broker/partition/mirror_log.h"
 #include "schema/delete_records.h"

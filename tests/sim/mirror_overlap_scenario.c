@@ -1,4 +1,7 @@
-/* tests/sim/mirror_overlap_scenario.c: after a reconnect, a mirror compares its last common record with the source's. */
+/* tests/sim/mirror_overlap_scenario.c: after a reconnect, a mirror compares its last common record with the source's.
+ *
+ * The source may lack the last batches or be far away, and the mirror's own log may be unreadable.
+ */
 #include "protocol/batch_builder.h"
 #include "tests/sim/mirror_fetch_stage.h"
 #include "tests/sim/sim_disk.h"
