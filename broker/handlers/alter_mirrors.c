@@ -416,6 +416,18 @@ static bool needs_positions(const struct alteration *a)
     return a->in->topics.len < 0;
 }
 
+static bool fails_over(const struct link_change *c, const struct mirror_record *mirror)
+{
+    const struct alter_mirrors_request *in = c->rq->in;
+    const struct image_topic *topic = image_topic_by_id(c->rq->core->image, mirror->topic_id);
+    bool is_named = in->topics.len < 0;
+
+    for (int32_t i = 0; !is_named && topic != NULL && i < in->topics.len; i++) {
+        is_named = bytes_equal(in->topics.at[i].name, topic->name);
+    }
+    return is_named && !mirror_is_writable(mirror);
+}
+
 /* Handles what concerns the link's checkpoint. Returns false if the request is done or refused. */
 static bool alter_checkpoint(struct alteration *a, struct link_change *c)
 {
@@ -535,6 +547,7 @@ void handle_alter_mirrors(struct request *rq, const struct alter_mirrors_request
     }
     link_change_submit((struct link_change){.rq = rq,
                                             .decide = decide_alter_mirrors,
+                                            .fails_over = fails_over,
                                             .error = &out->error_code,
                                             .message = &out->error_message,
                                             .result_count = &out->topics.len});

@@ -225,17 +225,25 @@ static void ask_task(struct task *t)
 
 static void start_survey(struct task *t);
 
+static const char *other_way(const struct link_change *c)
+{
+    const struct image *image = c->rq->core->image;
+    const struct link_record *link = image_link_by_id(image, c->link_id);
+
+    return link != NULL && link_count_read_only(image, link) == 0
+               ? " Or keep the link until all brokers are upgraded and running."
+               : " A failover accepts that with " LINK_FORCE_ADVICE
+                 "; then start the consumers with auto.offset.reset=earliest.";
+}
+
 static void refuse_replay(struct checkpoint_wait *w)
 {
     struct link_change *c = w->change;
 
-    link_change_refuse(
-        c, KAFKA_POLICY_VIOLATION,
-        arena_format(c->rq->arena, "Nothing was changed. %s%s", w->replays.task.failure,
-                     c->searches_skips
-                         ? " A failover accepts that with " LINK_FORCE_ADVICE
-                           "; then start the consumers with auto.offset.reset=earliest."
-                         : ""));
+    link_change_refuse(c, KAFKA_POLICY_VIOLATION,
+                       arena_format(c->rq->arena, "Nothing was changed. %s%s",
+                                    w->replays.task.failure,
+                                    c->searches_skips ? other_way(c) : ""));
     if (c->result_count != NULL) {
         *c->result_count = 0;
     }
@@ -286,7 +294,8 @@ static bool is_affected(struct replay_search *s, const struct mirror_record *mir
                        sizeof(*c->promoted.at), compare_ids) != NULL;
     }
     return uuid_equal(mirror->link_id, c->link_id) &&
-           (mirror->state == MIRROR_PROMOTED) != c->searches_skips;
+           (mirror->state == MIRROR_PROMOTED) != c->searches_skips &&
+           (c->fails_over == NULL || c->fails_over(c, mirror));
 }
 
 /* A promotion is not retried here, because the task must first check the source again. */
@@ -303,6 +312,8 @@ static void replays_searched(struct task *t)
     } else if (w->change->promoted.len > 0) {
         log_warn("a promotion waits", "reason=\"%s\"", t->failure); /* an older task hides it */
         refuse_replay(w);
+    } else if (w->change->fails_over != NULL && w->replays.found.len > 0) {
+        refuse_replay(w); /* no coordinator moves these offsets before the failover */
     } else {
         survey_again(w);
     }

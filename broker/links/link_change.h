@@ -19,6 +19,8 @@ struct link_change {
     enum kafka_error *error; /* the response's top-level fields */
     struct bytes *message;
     int32_t *result_count; /* may be NULL; set to 0 if the change could not be written */
+    /* May be NULL. Returns false for a topic that a failover leaves as it is. */
+    bool (*fails_over)(const struct link_change *c, const struct mirror_record *mirror);
 
     bool is_waiting; /* set by the three checks below that make decide() run again */
 

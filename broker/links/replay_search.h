@@ -22,8 +22,9 @@ struct replay_search;
 typedef bool replay_filter(struct replay_search *s, const struct mirror_record *mirror);
 
 struct replay_search {
-    struct task task; /* its failure is the result: what stands in the way, and what to do */
-    int64_t version;  /* of the metadata with which the search began */
+    struct task task;   /* its failure is the result: what stands in the way, and what to do */
+    int64_t version;    /* of the metadata with which the search began */
+    struct bytes found; /* the partitions that the failure names, each after a comma */
 
     /* Private. */
     enum search_target target;
@@ -36,7 +37,6 @@ struct replay_search {
     struct offset_fetch_response fetched;
     int32_t group, topic, partition; /* the place in `fetched` */
     struct list_offsets_response ends;
-    struct bytes found; /* the topic's partitions, each after a comma */
 };
 
 static inline bool replay_search_is_needed(const struct image *image)

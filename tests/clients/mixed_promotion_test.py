@@ -5,7 +5,7 @@ import re
 
 from cli import REFUSED, retry, weir
 from controllers_test import SeparateRoles
-from failover_checks_test import FAILOVER, leave_uncommitted, link, offsets
+from failover_checks_test import FAILOVER, await_round, leave_uncommitted, link, offsets
 from first_offsets_test import DELETE
 from links import SMALL, small_node, values
 from node import WEIR, Tests, until
@@ -84,12 +84,24 @@ def a_failover_is_refused_until_the_offsets_are_set():
         assert positions(west) == FROM_START
 
 
+def a_failover_checks_only_the_topics_that_it_changes():
+    with standby() as (east, west):
+        await_round(east, west, "unread")
+        east.kill9()
+        install(west, LAST, *west.brokers)
+        weir(west.at, *FAILOVER, "unread-1")
+        assert "could skip records" in weir(west.at, *FAILOVER, "unread-2", "orders", expect=REFUSED)[1]
+        weir(west.at, *FAILOVER, "orders", "--force")
+        weir(west.at, *FAILOVER)
+
+
 def a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover():
     with standby() as (east, west):
         east.kill9()
         install(west, LAST, *west.brokers)
         weir(west.at, *FAILOVER, "--force")
-        assert "could skip records" in weir(west.at, *DELETE, expect=REFUSED)[1]
+        said = weir(west.at, *DELETE, expect=REFUSED)[1]
+        assert "could skip records" in said and "keep the link" in said and "--force" not in said, said
         install(west, WEIR, *west.brokers)
         retry(west.at, *DELETE)
         assert positions(west) == FROM_START
@@ -101,6 +113,7 @@ if LAST:
     tests.test(a_promotion_does_not_wait_for_the_upgrade)
     tests.test(a_failover_skips_nothing)
     tests.test(a_failover_is_refused_until_the_offsets_are_set)
+    tests.test(a_failover_checks_only_the_topics_that_it_changes)
     tests.test(a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover)
 else:
     tests.skip("the last release", "it was not built")
