@@ -13,6 +13,7 @@
 #include "broker/image/describe_config.h"
 #include "broker/image/queue_defaults.h"
 #include "broker/image/restore_pauses.h"
+#include "broker/image/topic_defaults.h"
 
 /* Does the request want this key? null and empty lists want all. */
 static bool wanted(const struct describe_configs_request_resource *in, struct bytes name)
@@ -25,12 +26,18 @@ static bool wanted(const struct describe_configs_request_resource *in, struct by
     return in->configuration_keys.len <= 0;
 }
 
+struct cluster_default {
+    struct bytes value;
+    enum config_level level;
+};
+
 struct description {
     struct request *rq;
     const struct describe_configs_request *in;
     const struct describe_configs_request_resource *resource;
     struct describe_configs_response_result *out;
     struct config_view view;
+    const struct cluster_default *defaults; /* by topic key; NULL: this broker's apply */
 };
 
 static void add(const struct description *d, const struct described_config *from)
@@ -71,7 +78,26 @@ static bool describe_setting(const struct description *d, const struct image_top
                                        ? (struct own_configs){&replaced, 1}
                                        : (struct own_configs){topic->configs, topic->config_count};
 
-    return describe_topic_config(&d->view, key, own, d->rq->arena, out);
+    if (!describe_topic_config(&d->view, key, own, d->rq->arena, out)) {
+        return false;
+    }
+    if (d->defaults != NULL && out->source != DESCRIBED_TOPIC) {
+        out->value = d->defaults[key].value;
+        out->source = (int8_t)d->defaults[key].level;
+    }
+    return true;
+}
+
+static const struct cluster_default *cluster_defaults(struct request *rq)
+{
+    struct cluster_default *all =
+        ARENA_ARRAY(rq->arena, struct cluster_default, TOPIC_CONFIG_KEY_COUNT);
+
+    for (enum topic_config_key key = 0; all != NULL && key < TOPIC_CONFIG_KEY_COUNT; key++) {
+        all[key].value =
+            topic_default_of_cluster(rq->core->config, rq->image, key, rq->arena, &all[key].level);
+    }
+    return all;
 }
 
 static void describe_stored(const struct description *d, const struct image_topic *topic)
@@ -293,10 +319,14 @@ void handle_describe_configs(struct request *rq, const struct describe_configs_r
         catch_up(rq, in->weir_catch_up_ms);
         return;
     }
+    const struct cluster_default *defaults =
+        in->weir_cluster_defaults && rq->image != NULL ? cluster_defaults(rq) : NULL;
+
     out->results = describe_configs_response_results_new(rq->arena, in->resources.len);
     for (int32_t i = 0; i < out->results.len; i++) {
         struct description d = {.rq = rq,
                                 .in = in,
+                                .defaults = defaults,
                                 .resource = &in->resources.at[i],
                                 .out = &out->results.at[i],
                                 .view = config_view_of(rq->core->config, rq->image)};

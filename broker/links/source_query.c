@@ -409,5 +409,6 @@ void source_describe_configs(struct source_query *q)
         k += q->topics[i].is_selected;
     }
     c->in.configs.resources = resources;
+    c->in.configs.weir_cluster_defaults = true;
     call_start(c);
 }

@@ -307,6 +307,7 @@ static void describe_next(struct task *t)
     }
     arena_reset(t->arena);
     describe_configs_request_init(&s->describe);
+    s->describe.weir_cluster_defaults = true;
     s->describe.resources = describe_configs_request_resources_new(t->arena, count);
     for (int32_t i = 0; i < s->describe.resources.len; i++, s->next++) {
         s->describe.resources.at[i].resource_type = s->type;

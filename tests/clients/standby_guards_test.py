@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ask import Client, api
 from cli import REFUSED, attempt, retry, weir
+from cluster import Cluster
 from links import SMALL, catch_up, mirror, produce, small_node, status, values
 from node import Tests, until
 from sasl import SHA_512, SaslNode, jaas, upsertion
@@ -290,13 +291,33 @@ def a_large_checkpoint_survives_a_crash(folder):
         assert len(groups(west)) == 200
 
 
+def overrides_of_single_source_brokers_shorten_no_retention(_):
+    """Whichever broker the link asks, it has the wrong value for one of the two limits."""
+    def override(longest):
+        for number, (ms, size) in enumerate(((longest, 9999999), (9999999, longest), (9999999, 9999999)), 1):
+            retry(east.at, "config", "set", "--broker", str(number), f"log.retention.ms={ms}", f"log.retention.bytes={size}")
+
+    def has(longest):
+        return all(str(longest) in retry(west.at, "config", "get", "--topic", "orders", key) for key in ("retention.ms", "retention.bytes"))
+
+    with Cluster().set(*SMALL) as east, small_node() as west:
+        override(987654321)
+        retry(east.at, "topic", "create", "orders")
+        retry(west.at, "link", "create", "dr", "--source", east.at)
+        catch_up(west.at, "dr")
+        assert has(987654321)
+        override(876543210)
+        until(lambda: has(876543210))
+
+
 def main():
     tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
     for test in (a_failover_waits_for_its_checkpoint, cut_records_are_appended_once, a_deleted_group_is_named_and_stops_no_reversal,
                  a_commit_on_a_reversed_mirror_lasts, a_purge_on_the_standby_lasts_and_is_named, paused_and_deleted_topics_are_named,
                  retention_waits_for_the_checkpoint, an_old_link_copies_no_password_unasked, a_mirror_keeps_a_deleted_schema,
                  a_tiered_mirror_goes_back_to_its_checkpoint, a_large_checkpoint_survives_a_crash, no_other_step_begins_to_copy_secrets,
-                 a_checkpoint_that_a_trim_has_damaged_is_refused, a_transaction_that_a_reversal_removed_cannot_commit):
+                 a_checkpoint_that_a_trim_has_damaged_is_refused, a_transaction_that_a_reversal_removed_cannot_commit,
+                 overrides_of_single_source_brokers_shorten_no_retention):
         if wanted in test.__name__:
             with tempfile.TemporaryDirectory(prefix="weir-test-") as name:
                 tests.test(test, pathlib.Path(name))
