@@ -83,7 +83,9 @@ static bool describe_setting(const struct description *d, const struct image_top
     }
     if (d->defaults != NULL && out->source != DESCRIBED_TOPIC) {
         out->value = d->defaults[key].value;
-        out->source = (int8_t)d->defaults[key].level;
+        out->source =
+            (int8_t)(d->defaults[key].level == CONFIG_LEVEL_BROKER ? CONFIG_LEVEL_CLUSTER
+                                                                   : d->defaults[key].level);
     }
     return true;
 }

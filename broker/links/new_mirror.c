@@ -52,6 +52,13 @@ int16_t new_mirror_replication_factor(const struct image *image, const struct li
     return (int16_t)MAX(MIN((int32_t)topic->replication_factor, cordon_open_count(image)), 1);
 }
 
+bool retention_is_of_one_broker(const struct describe_configs_response_config *from)
+{
+    return from->config_source == CONFIG_LEVEL_BROKER &&
+           (bytes_equal(from->name, BYTES("retention.ms")) ||
+            bytes_equal(from->name, BYTES("retention.bytes")));
+}
+
 /* Returns NULL if the source has reported no valid value. */
 static const struct describe_configs_response_config *
 source_config(const struct source_topic *topic, enum topic_config_key key, struct arena *arena)
@@ -63,7 +70,8 @@ source_config(const struct source_topic *topic, enum topic_config_key key, struc
         const struct describe_configs_response_config *c = &topic->configs->configs.at[i];
 
         if (bytes_equal(c->name, name)) {
-            return c->value.at != NULL && topic_config_check(key, c->value, arena, &why) == OK
+            return c->value.at != NULL && !retention_is_of_one_broker(c) &&
+                           topic_config_check(key, c->value, arena, &why) == OK
                        ? c
                        : NULL;
         }

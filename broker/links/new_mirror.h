@@ -20,6 +20,8 @@ struct update_mirrors_request_configs new_mirror_configs(const struct config *co
                                                          const struct link_record *link,
                                                          const struct source_topic *topic,
                                                          struct arena *arena);
+/* True for a total retention that holds only for the source broker that responded. Others may keep more, so it is not copied. */
+bool retention_is_of_one_broker(const struct describe_configs_response_config *from);
 /* Appends the source's weir.restored (broker/image/restore_pauses.h) unless the topic has it here. `out` needs room for it. */
 void new_mirror_add_restore(const struct image *image, struct bytes name,
                             const struct describe_configs_response_result *from,

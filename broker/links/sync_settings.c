@@ -97,6 +97,13 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
     } else if (setting_is_local(from->name)) {
         why = BYTES("each cluster has its own value.");
         is_override &= s->step.context->is_dry_run;
+    } else if (retention_is_of_one_broker(from)) {
+        why = BYTES(
+            "a single broker of the source overrides it. Set it on the source's topic, or for all "
+            "its brokers.");
+        *wanted = BYTES("-1");
+        note_once(s, topic, from->name, why);
+        return true;
     } else if (!is_override &&
                (!follows_source_default(key) ||
                 topic_default_is(c->config, c->image, key, from->value, s->step.task.arena))) {

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""No group reads old records after a promotion in a cluster that also runs the last release. WEIR_OLD names its binary."""
+"""Links neither skip nor repeat records in clusters that also run the last release. WEIR_OLD names its binary."""
 import contextlib
 import re
 
 from cli import REFUSED, retry, weir
+from cluster import Cluster
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, await_round, leave_uncommitted, link, offsets
 from first_offsets_test import DELETE
@@ -107,8 +108,19 @@ def a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover():
         assert positions(west) == FROM_START
 
 
+def the_retention_of_one_older_source_broker_is_not_copied():
+    with Cluster(LAST).set(*SMALL) as east, small_node() as west:
+        for member in east.members:
+            retry(east.at, "config", "set", "--broker", str(member.number), f"log.retention.ms={member.number}000000")
+        retry(east.at, "topic", "create", "orders")
+        retry(west.at, "link", "create", "dr", "--source", east.at)
+        until(lambda: "a single broker of the source" in notes(west))
+        assert "-1" in retry(west.at, "config", "get", "--topic", "orders", "retention.ms").split()
+
+
 tests = Tests()
 if LAST:
+    tests.test(the_retention_of_one_older_source_broker_is_not_copied)
     tests.test(a_promotion_after_a_rollback_repeats_nothing)
     tests.test(a_promotion_does_not_wait_for_the_upgrade)
     tests.test(a_failover_skips_nothing)
