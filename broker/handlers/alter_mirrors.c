@@ -419,11 +419,13 @@ static bool needs_positions(const struct alteration *a)
 static bool fails_over(const struct link_change *c, const struct mirror_record *mirror)
 {
     const struct alter_mirrors_request *in = c->rq->in;
-    const struct image_topic *topic = image_topic_by_id(c->rq->core->image, mirror->topic_id);
     bool is_named = in->topics.len < 0;
 
-    for (int32_t i = 0; !is_named && topic != NULL && i < in->topics.len; i++) {
-        is_named = bytes_equal(in->topics.at[i].name, topic->name);
+    for (int32_t i = 0; !is_named && i < in->topics.len; i++) {
+        const struct image_topic *topic =
+            access_checked_topic(c->rq->core->image, in->topics.at[i].name);
+
+        is_named = topic != NULL && uuid_equal(topic->id, mirror->topic_id);
     }
     return is_named && !mirror_is_writable(mirror);
 }
