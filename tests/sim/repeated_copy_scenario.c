@@ -91,8 +91,14 @@ static void check_once(const struct command_pair *p, int count)
 static void disturb_redrives(struct scenario_run *run, const char *level)
 {
     enum { KILLED, KILLED_WITH_ONLY, KILLED_BEFORE_ONLY, OVERTAKEN, CASES, LETTERS = 4 };
-    const char *const at_level[] = {
-        SHORT_SESSIONS, "weir.feature.level.max", level, "offsets.topic.num.partitions", "1", NULL};
+    const char *const at_level[] = {SHORT_SESSIONS,
+                                    "weir.feature.level.max",
+                                    level,
+                                    "offsets.topic.num.partitions",
+                                    "1",
+                                    "share.coordinator.state.topic.num.partitions",
+                                    "3",
+                                    NULL};
     struct command_pair p;
     int count = 0;
 
