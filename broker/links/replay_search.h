@@ -22,7 +22,7 @@ struct replay_search;
 typedef bool replay_filter(struct replay_search *s, const struct mirror_record *mirror);
 
 struct replay_search {
-    struct task task;   /* its failure is the result: what stands in the way, and what to do */
+    struct task task;   /* its failure is the result: the obstacle, and what to do */
     int64_t version;    /* of the metadata with which the search began */
     struct bytes found; /* the partitions that the failure names, each after a comma */
 
