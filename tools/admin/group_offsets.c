@@ -49,13 +49,14 @@ static bool begin_offsets(struct cli *c, struct group_view_group *g, int32_t com
 
 /* Adds a partition of a response, unless the group has no offset there. A partition with an error stays in the view, so that its lag
  * is unknown and not zero. */
-static void add_fetched(struct group_view_group *g, struct group_offset o, enum kafka_error error)
+static void add_fetched(const struct group_view *v, struct group_view_group *g,
+                        struct group_offset o, enum kafka_error error)
 {
     if (error != KAFKA_NONE) {
         o = group_offset_of(o.topic, o.partition);
         o.error = o.commit_error = error;
     }
-    if (error != KAFKA_NONE || o.committed >= 0) {
+    if (error != KAFKA_NONE || o.committed >= 0 || v->keeps_unset_offsets) {
         g->offsets[g->offset_count++] = o;
     }
 }
@@ -112,7 +113,7 @@ static void end_offsets(struct group_view_group *g)
 
 /* ---- OffsetFetch ---- */
 
-static void take_commits(struct cli *c, struct group_view_group *g,
+static void take_commits(struct cli *c, const struct group_view *v, struct group_view_group *g,
                          const struct offset_fetch_response_group *from)
 {
     int32_t count = 0;
@@ -131,7 +132,7 @@ static void take_commits(struct cli *c, struct group_view_group *g,
 
             o.committed = p->committed_offset;
             o.metadata = p->metadata;
-            add_fetched(g, o, p->error_code);
+            add_fetched(v, g, o, p->error_code);
         }
     }
     end_offsets(g);
@@ -153,7 +154,7 @@ static enum err ask_commits_singly(struct cli *c, const struct group_batch *b)
         struct group_view_group *g = group_answered(b, rq.group_id, rs.error_code, BYTES_NULL);
 
         if (g != NULL && rs.groups.len == 1) {
-            take_commits(c, g, rs.groups.at);
+            take_commits(c, b->view, g, rs.groups.at);
         }
     }
     return OK;
@@ -184,7 +185,7 @@ static enum err ask_commits(struct cli *c, const struct group_batch *b)
         struct group_view_group *g =
             group_answered(b, rs.groups.at[i].group_id, rs.groups.at[i].error_code, BYTES_NULL);
         if (g != NULL) {
-            take_commits(c, g, &rs.groups.at[i]);
+            take_commits(c, b->view, g, &rs.groups.at[i]);
         }
     }
     return OK;
@@ -192,7 +193,8 @@ static enum err ask_commits(struct cli *c, const struct group_batch *b)
 
 /* ---- DescribeShareGroupOffsets ---- */
 
-static void take_share_offsets(struct cli *c, struct group_view_group *g,
+static void take_share_offsets(struct cli *c, const struct group_view *v,
+                               struct group_view_group *g,
                                const struct describe_share_group_offsets_response_group *from)
 {
     int32_t count = 0;
@@ -211,7 +213,7 @@ static void take_share_offsets(struct cli *c, struct group_view_group *g,
 
             o.committed = p->start_offset;
             o.lag = p->lag;
-            add_fetched(g, o, p->error_code);
+            add_fetched(v, g, o, p->error_code);
         }
     }
     end_offsets(g);
@@ -237,7 +239,7 @@ static enum err ask_share_offsets(struct cli *c, const struct group_batch *b)
         struct group_view_group *g = group_answered(
             b, rs.groups.at[i].group_id, rs.groups.at[i].error_code, rs.groups.at[i].error_message);
         if (g != NULL) {
-            take_share_offsets(c, g, &rs.groups.at[i]);
+            take_share_offsets(c, b->view, g, &rs.groups.at[i]);
         }
     }
     return OK;

@@ -92,6 +92,8 @@ struct group_view {
     bool homeless;  /* some groups have no coordinator, and are not shown */
     uint64_t at_us; /* when the offsets were asked */
     int64_t at_ms;  /* the wall-clock time that ages refer to */
+    /* A loader sets this to get the offsets that are stored as -1 too. */
+    bool keeps_unset_offsets;
 };
 
 /* The groups that the command's arguments (names, or globs that are no group's name) and --regex name; all when there

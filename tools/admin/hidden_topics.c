@@ -7,21 +7,19 @@
 #include "schema/describe_log_dirs.h"
 #include "tools/cli/cli_internal.h"
 
-static int check_topic(struct cli *c, struct bytes name)
+static enum err check_topic(struct cli *c, struct bytes name, struct bytes *out)
 {
     struct metadata_response m;
 
-    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, &name, 1, &m), "metadata"));
+    TRY(client_metadata(c->client, c->arena, &name, 1, &m));
     if (m.topics.len == 1 && client_is_denial(m.topics.at[0].error_code)) {
-        return cli_fail(c, CLI_DENIED,
-                        "this user may not describe topic %.*s, so the node may have replicas that "
-                        "the command cannot see\n  run it as a user with Describe on all topics",
-                        BYTES_ARG(name));
+        *out = name;
     }
-    return CLI_OK;
+    return OK;
 }
 
-static int check_broker(struct cli *c, const struct cluster_nodes *n, int32_t broker)
+static enum err check_broker(struct cli *c, const struct cluster_nodes *n, int32_t broker,
+                             struct bytes *out)
 {
     struct describe_log_dirs_request rq;
     struct describe_log_dirs_response rs;
@@ -30,22 +28,39 @@ static int check_broker(struct cli *c, const struct cluster_nodes *n, int32_t br
 
     describe_log_dirs_request_init(&rq);
     rq.topics.len = -1;
-    CLI_TRY(cli_check(c, client_do(c->client, &call, c->arena), "cannot list the replicas"));
-    CLI_TRY(cli_check_kafka(c, BYTES("cannot list the replicas"), rs.error_code, BYTES_NULL));
+    TRY(client_do(c->client, &call, c->arena));
+    if (rs.error_code != KAFKA_NONE) {
+        return client_refused(c->client, "DescribeLogDirs", rs.error_code, BYTES_NULL);
+    }
     for (int32_t i = 0; i < rs.results.len; i++) {
-        for (int32_t k = 0; k < rs.results.at[i].topics.len; k++) {
+        for (int32_t k = 0; out->at == NULL && k < rs.results.at[i].topics.len; k++) {
             const struct bytes name = rs.results.at[i].topics.at[k].name;
 
-            CLI_TRY(cluster_topic_find(n, name) == NULL ? check_topic(c, name) : CLI_OK);
+            TRY(cluster_topic_find(n, name) == NULL ? check_topic(c, name, out) : OK);
         }
     }
-    return CLI_OK;
+    return OK;
+}
+
+enum err hidden_topics_find(struct cli *c, const struct cluster_nodes *n, struct bytes *out)
+{
+    *out = BYTES_NULL;
+    for (int32_t i = 0; out->at == NULL && i < n->count; i++) {
+        TRY(n->at[i].state == NODE_UP ? check_broker(c, n, n->at[i].id, out) : OK);
+    }
+    return OK;
 }
 
 int hidden_topics_refuse(struct cli *c, const struct cluster_nodes *n)
 {
-    for (int32_t i = 0; i < n->count; i++) {
-        CLI_TRY(n->at[i].state == NODE_UP ? check_broker(c, n, n->at[i].id) : CLI_OK);
+    struct bytes name;
+
+    CLI_TRY(cli_check(c, hidden_topics_find(c, n, &name), "cannot list the replicas"));
+    if (name.at != NULL) {
+        return cli_fail(c, CLI_DENIED,
+                        "this user may not describe topic %.*s, so the node may have replicas that "
+                        "the command cannot see\n  run it as a user with Describe on all topics",
+                        BYTES_ARG(name));
     }
     return CLI_OK;
 }

@@ -9,6 +9,7 @@
 #include "tools/links/link_view.h"
 #include "tools/links/rewind.h"
 #include "tools/links/uncommitted_groups.h"
+#include "tools/links/unset_offsets.h"
 
 static struct cli_table *begin_results(struct cli *c)
 {
@@ -108,9 +109,10 @@ static int confirm_deletion(struct cli *c, const struct describe_links_response_
         CLI_TRY(link_check_expiring_jobs(c));
         CLI_TRY(link_check_uncommitted_groups(c));
     }
-    return cli_has(c, CLI_OPT_DRY_RUN)
-               ? CLI_OK
-               : cli_confirm(c, "Delete the link, after which its topics cannot be reversed");
+    if (!cli_has(c, CLI_OPT_DRY_RUN)) {
+        CLI_TRY(cli_confirm(c, "Delete the link, after which its topics cannot be reversed"));
+    }
+    return link_check_unset_offsets(c, LINK_DELETION);
 }
 
 int command_link_delete(struct cli *c)

@@ -11,6 +11,7 @@
 #include "tools/links/orphan_topics.h"
 #include "tools/links/rewind.h"
 #include "tools/links/uncommitted_groups.h"
+#include "tools/links/unset_offsets.h"
 
 enum {
     QUIET_MS = 5000,
@@ -321,12 +322,14 @@ int command_link_failover(struct cli *c)
     CLI_TRY(link_check_expiring_jobs(c));
     CLI_TRY(link_check_uncommitted_groups(c));
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        CLI_TRY(link_check_unset_offsets(c, LINK_FAILOVER));
         cli_note(c, "dry run: nothing was changed");
         return CLI_OK;
     }
     CLI_TRY(cli_confirm(c,
                         "Stop copying for good, and make the topics writable without the records "
                         "that are not copied yet"));
+    CLI_TRY(link_check_unset_offsets(c, LINK_FAILOVER));
     if (release.topics.len > 0) {
         CLI_TRY(link_alter_mirrors(c, &release, &u.accepted));
         link_await(c);

@@ -11,24 +11,25 @@
 
 /* The feature and its levels, as ApiVersions reports them. */
 #define LEVEL_FEATURE BYTES("weir.feature.level")
-enum { LEVEL_WITH_LINKS = 3, LEVEL_WITH_TRUNCATION = 5, LEVEL_WITH_CHECKPOINTS = 7 };
+enum {
+    LEVEL_WITH_LINKS = 3,
+    LEVEL_WITH_TRUNCATION = 5,
+    LEVEL_WITH_FIRST_OFFSETS = 5,
+    LEVEL_WITH_CHECKPOINTS = 7
+};
 
 /* ---- requests ---- */
 
 /* Sets *may_follow if the level may be reached soon: the node has not joined its cluster yet, or the cluster may
  * be about to raise its level. */
-static enum err query_level(struct cli *c, int level, bool *is_supported, bool *may_follow)
+static enum err ask_level(struct cli *c, int level, bool *is_supported, bool *may_follow)
 {
     struct api_versions_request rq;
     struct api_versions_response rs;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_API_VERSIONS, .request = &rq, .response = &rs};
 
-    *is_supported = client_is_relayed(c->client);
-    *may_follow = false;
-    if (*is_supported) {
-        return OK;
-    }
+    *is_supported = *may_follow = false;
     api_versions_request_init(&rq);
     rq.client_software_name = BYTES("weir");
     rq.client_software_version = BYTES("1");
@@ -43,6 +44,21 @@ static enum err query_level(struct cli *c, int level, bool *is_supported, bool *
                          rs.finalized_features.at[i].max_version_level >= level;
     }
     return OK;
+}
+
+/* Inside a broker the handlers know every request, and refuse what the level does not allow. */
+static enum err query_level(struct cli *c, int level, bool *is_supported, bool *may_follow)
+{
+    *is_supported = client_is_relayed(c->client);
+    *may_follow = false;
+    return *is_supported ? OK : ask_level(c, level, is_supported, may_follow);
+}
+
+enum err link_has_first_offsets(struct cli *c, bool *out)
+{
+    bool may_follow;
+
+    return ask_level(c, LEVEL_WITH_FIRST_OFFSETS, out, &may_follow);
 }
 
 enum err link_is_supported(struct cli *c, bool *out)

@@ -65,6 +65,9 @@ bool run_failover(struct estate *e)
     if (draw_option(e->run, "short_standby", 40)) {
         trim_somewhere(e, e->standby, estate_any_topic(e));
     }
+    const bool has_newcomer = e->is_level_4 && draw_option(e->run, "uncommitted_group", 50);
+    const struct newcomer newcomer = has_newcomer ? newcomer_add(e, false) : (struct newcomer){0};
+
     apps_work(e, 500);
     apps_begin_transaction(e);
     if (draw_option(e->run, "uncopied_records", 70)) {
@@ -74,7 +77,13 @@ bool run_failover(struct estate *e)
     }
     site_power_off(e->primary, SITE_ALL);
     sim_net_heal_all(e->sim);
+    if (has_newcomer) {
+        newcomer_prepare_failover(e, &newcomer);
+    }
     shell_step(e, e->standby, "link failover dr --yes");
+    if (has_newcomer) {
+        newcomer_check(e, &newcomer);
+    }
     struct site *old = standby_take_over(e);
 
     apps_must_work(e);

@@ -4,6 +4,7 @@
 #include "tests/sim/operator/apps.h"
 #include "tests/sim/operator/backup.h"
 #include "tests/sim/operator/model.h"
+#include "tests/sim/operator/newcomers.h"
 #include "tests/sim/operator/rights.h"
 #include "tests/sim/operator/schemas.h"
 #include "tests/sim/operator/shell.h"

@@ -4,44 +4,6 @@
  */
 #include "tests/sim/operator/procedures.h"
 
-#include "schema/consumer_group_heartbeat.h"
-#include "tests/sim/script_records.h"
-
-enum { JOINS = 0, LEAVES = -1 };
-
-static bool send_heartbeat(struct estate *e, const char *group, int32_t epoch)
-{
-    struct script_client *c = e->primary->client;
-    struct bytes topic = bytes_of(topic_names[PLAIN]);
-    struct consumer_group_heartbeat_request in;
-    struct consumer_group_heartbeat_response out;
-
-    consumer_group_heartbeat_request_init(&in);
-    in.group_id = in.member_id = bytes_of(group);
-    in.member_epoch = epoch;
-    in.rebalance_timeout_ms = WINDOW_MS;
-    in.subscribed_topic_names = (struct string_array){&topic, 1};
-    in.topic_partitions.len = 0;
-    return script_try(c, script_try_coordinator(c, 0, in.group_id), API_CONSUMER_GROUP_HEARTBEAT,
-                      &in, &out) &&
-           out.error_code == KAFKA_NONE;
-}
-
-/* "Promote during an upgrade" of docs/upgrades.md: a group without a commit does not hold the promotion. */
-static void add_newcomers(struct estate *e)
-{
-    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
-    const char *group = estate_text(e, "newcomers-%" PRIu64, sim_now(e->sim));
-
-    apps_must_work(e);
-    while (!send_heartbeat(e, group, JOINS) ||
-           shell_try(e, e->standby, estate_text(e, "group describe %s", group)).status != 0) {
-        SCENARIO_CHECK(sim_now(e->sim) < end_us, "a group without a commit gets no offset");
-        estate_sleep(e, 500);
-    }
-    (void)send_heartbeat(e, group, LEAVES);
-}
-
 /* Reverses the link while one node is down, and rebuilds the quorum from that node. The other nodes return with their disks. The topics
  * must stay read-only, and the health check must report them. */
 static void lose_reversal(struct estate *e, struct site *old)
@@ -81,7 +43,7 @@ bool run_switch_over(struct estate *e)
     }
     apps_work(e, 500);
     if (e->is_level_4 && draw_option(e->run, "uncommitted_group", 50)) {
-        add_newcomers(e);
+        (void)newcomer_add(e, true); /* it must not hold the promotion */
     }
     shell_step(e, e->standby, "link promote dr --quiet-time 500ms --wait 20s");
     model_check(e);

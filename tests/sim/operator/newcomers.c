@@ -1,0 +1,105 @@
+/* tests/sim/operator/newcomers.c: "Groups without a commit" of docs/disaster-recovery.md, and its part in docs/upgrades.md.
+ *
+ * A dry run never reaches the controller, so it shows what the command would let a controller of version 0.2.0 do.
+ */
+#include "tests/sim/operator/newcomers.h"
+
+#include "schema/consumer_group_heartbeat.h"
+#include "schema/offset_fetch.h"
+#include "tests/sim/operator/procedures.h"
+#include "tests/sim/script_records.h"
+
+#include <stdio.h>
+
+enum { JOINS = 0, LEAVES = -1 };
+
+static bool send_heartbeat(struct estate *e, const char *group, int32_t epoch)
+{
+    struct script_client *c = e->primary->client;
+    struct bytes topic = bytes_of(topic_names[PLAIN]);
+    struct consumer_group_heartbeat_request in;
+    struct consumer_group_heartbeat_response out;
+
+    consumer_group_heartbeat_request_init(&in);
+    in.group_id = in.member_id = bytes_of(group);
+    in.member_epoch = epoch;
+    in.rebalance_timeout_ms = WINDOW_MS;
+    in.subscribed_topic_names = (struct string_array){&topic, 1};
+    in.topic_partitions.len = 0;
+    return script_try(c, script_try_coordinator(c, 0, in.group_id), API_CONSUMER_GROUP_HEARTBEAT,
+                      &in, &out) &&
+           out.error_code == KAFKA_NONE;
+}
+
+/* Returns the group's offsets on the standby. There are none after an error. */
+static struct offset_fetch_response_group_partitions fetch_offsets(struct estate *e,
+                                                                   const struct newcomer *n)
+{
+    struct script_client *c = e->standby->client;
+    struct offset_fetch_request_group group = {
+        .group_id = bytes_of(n->group), .member_epoch = -1, .topics.len = -1};
+    const struct offset_fetch_request in = {.groups = {&group, 1}};
+    struct offset_fetch_response out;
+    bool is_valid =
+        script_try(c, script_try_coordinator(c, 0, group.group_id), API_OFFSET_FETCH, &in, &out) &&
+        out.groups.at->error_code == KAFKA_NONE && out.groups.at->topics.len == 1;
+
+    for (int32_t i = 0; is_valid && i < out.groups.at->topics.at->partitions.len; i++) {
+        is_valid = out.groups.at->topics.at->partitions.at[i].error_code == KAFKA_NONE;
+    }
+    return is_valid ? out.groups.at->topics.at->partitions
+                    : (struct offset_fetch_response_group_partitions){0};
+}
+
+struct newcomer newcomer_add(struct estate *e, bool leaves)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+    struct newcomer n;
+
+    (void)snprintf(n.group, sizeof(n.group), "newcomers-%" PRIu64, sim_now(e->sim));
+    apps_must_work(e);
+    while (!send_heartbeat(e, n.group, JOINS) || fetch_offsets(e, &n).len < e->partition_count) {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "a group without a commit gets no offset");
+        estate_sleep(e, 500);
+    }
+    if (leaves) {
+        (void)send_heartbeat(e, n.group, LEAVES);
+    }
+    return n;
+}
+
+void newcomer_check(struct estate *e, const struct newcomer *n)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+    struct offset_fetch_response_group_partitions all;
+
+    while ((all = fetch_offsets(e, n)).len < e->partition_count) {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "a group without a commit has lost its offsets");
+        estate_sleep(e, 500);
+    }
+    for (int32_t i = 0; i < all.len; i++) {
+        SCENARIO_CHECK(all.at[i].committed_offset >= 0,
+                       "a failover leaves a group without a commit to its reset policy");
+    }
+}
+
+void newcomer_prepare_failover(struct estate *e, const struct newcomer *n)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+    struct command_result r;
+
+    while ((r = shell_try(e, e->standby, "link failover dr --dry-run")).status != 0) {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "the failover stays refused: %s", r.err);
+        for (struct bytes rest = bytes_of(r.err); rest.len > 0;) {
+            const struct bytes line = bytes_take_until(&rest, '\n');
+
+            if (bytes_starts_with(line, BYTES("  weir group seek "))) {
+                shell_step(e, e->standby,
+                           estate_text(e, "%.*s",
+                                       BYTES_ARG(bytes_slice(line, strlen("  weir "), line.len))));
+            }
+        }
+        estate_sleep(e, 500);
+    }
+    newcomer_check(e, n);
+}

@@ -1,0 +1,221 @@
+/* tools/links/unset_offsets.c: searches the offsets of all groups, with the user's rights.
+ *
+ * The link's notes are not enough, because a task of version 0.2.0, or one that has restarted, has none.
+ */
+#include "tools/links/unset_offsets.h"
+
+#include "protocol/first_offsets.h"
+#include "tools/admin/group_view_internal.h"
+#include "tools/admin/hidden_topics.h"
+
+enum { COMMANDS_SHOWN_MAX = 1000, EMBEDDED_COMMANDS_SHOWN_MAX = 10, PARTITIONS_TEXT_BYTES = 400 };
+
+struct search {
+    struct cli *cli;
+    enum link_ending ending;
+    const struct describe_links_response_link *link;
+    int32_t command_count;
+    struct bytes hidden; /* a group or topic that the user may not describe, or null */
+    bool is_incomplete;  /* a coordinator or a partition is unavailable */
+};
+
+/* After a forced failover, an upgraded coordinator sets the offsets only while the link exists. */
+static bool is_affected(const struct search *s, struct bytes topic)
+{
+    const struct describe_links_response_mirror *m = link_find_mirror(s->link, topic);
+
+    return s->ending == LINK_DELETION ? m != NULL && !link_mirror_is(m, "promoted")
+                                      : link_fails_over(s->cli, s->link, topic);
+}
+
+/* Adds the last line to the message. */
+static int end_refusal(const struct search *s)
+{
+    bool is_failover = s->ending == LINK_FAILOVER;
+
+    for (int32_t i = 0; i < s->link->mirrors.len; i++) {
+        is_failover |= !link_mirror_has_ended(&s->link->mirrors.at[i]);
+    }
+    (void)fputs(is_failover ? "  Or use `weir link failover --force`, and start the consumers with "
+                              "auto.offset.reset=earliest.\n"
+                            : "  Or keep the link until all nodes are upgraded and running.\n",
+                cli_err(s->cli));
+    return CLI_REFUSED;
+}
+
+static int refuse(const struct search *s, struct bytes why)
+{
+    cli_note(s->cli, "nothing was changed. %.*s", BYTES_ARG(why));
+    return end_refusal(s);
+}
+
+/* ---- the offsets that the user can read ---- */
+
+static int32_t commands_shown_max(const struct cli *c)
+{
+    return c->embedding == NULL ? COMMANDS_SHOWN_MAX : EMBEDDED_COMMANDS_SHOWN_MAX;
+}
+
+/* Any client of the source can choose a group's name, and operators paste the command into a shell. */
+static void print_command(struct search *s, struct bytes group, struct bytes topic,
+                          const char *partitions)
+{
+    struct cli *c = s->cli;
+
+    if (s->command_count == 0) {
+        cli_note(c,
+                 "nothing was changed. Groups without a commit could skip records, because the "
+                 "link last read them during an upgrade. Set their offsets on this cluster first:");
+    }
+    if (s->command_count++ < commands_shown_max(c)) {
+        const struct bytes word = cli_quoted(c->arena, cli_plain(c->arena, group));
+
+        (void)fprintf(cli_err(c), "  weir group seek --topic=%.*s -p %s --to start --yes %s%.*s\n",
+                      BYTES_ARG(topic), partitions,
+                      bytes_starts_with(group, BYTES("-")) ? "-- " : "", BYTES_ARG(word));
+    }
+}
+
+static void search_group(struct search *s, const struct group_view_group *g)
+{
+    char partitions[PARTITIONS_TEXT_BYTES + sizeof(",-2147483648")];
+    size_t len = 0;
+
+    if (client_is_denial(g->error)) {
+        s->hidden = g->name;
+    } else if (g->error != KAFKA_NONE && g->error != KAFKA_GROUP_ID_NOT_FOUND) {
+        s->is_incomplete = true;
+    }
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        const struct group_offset *o = &g->offsets[i];
+        const bool ends_topic =
+            i + 1 == g->offset_count || group_offset_begins_topic(g->offsets, i + 1);
+
+        if (o->committed < 0 && is_affected(s, o->topic)) {
+            s->is_incomplete |= o->commit_error != KAFKA_NONE;
+            if (bytes_equal(o->metadata, FIRST_OFFSET_UNCOMMITTED)) {
+                len += (size_t)snprintf(partitions + len, sizeof(partitions) - len, ",%d",
+                                        o->partition);
+            }
+        }
+        if (len > 0 && (ends_topic || len >= PARTITIONS_TEXT_BYTES)) {
+            print_command(s, g->name, o->topic, partitions + 1);
+            len = 0;
+        }
+    }
+}
+
+static enum err load_offsets(struct group_view *v, void *cli)
+{
+    v->keeps_unset_offsets = true;
+    return group_view_commits(cli, v);
+}
+
+static int search_groups(struct search *s)
+{
+    struct cli *c = s->cli;
+    const int argument_count = c->argument_count;
+    struct group_view v;
+
+    c->argument_count = 0; /* otherwise the arguments would act as a group filter */
+    const int exit = group_view_load_with(c, load_offsets, c, &v);
+
+    c->argument_count = argument_count;
+    if (exit == CLI_INTERRUPTED) {
+        return exit;
+    }
+    s->is_incomplete = exit != CLI_OK || v.homeless || v.unsettled;
+    for (int32_t i = 0; exit == CLI_OK && i < v.count; i++) {
+        search_group(s, &v.groups[i]);
+    }
+    if (s->command_count > commands_shown_max(c)) {
+        (void)fprintf(cli_err(c), "  %d more commands follow when you have run these.\n",
+                      s->command_count - commands_shown_max(c));
+    }
+    if (s->command_count > 0) {
+        return end_refusal(s);
+    }
+    return s->is_incomplete
+               ? refuse(s, BYTES("The command cannot tell whether a group would skip records, "
+                                 "because a group coordinator or a partition is unavailable. See "
+                                 "`weir cluster health`, and try again."))
+               : CLI_OK;
+}
+
+/* ---- the others ---- */
+
+/* Version 0.2.0 refuses this action as unknown. The request changes nothing, because no link has an empty name. */
+static enum err has_old_controller(struct cli *c, bool *out)
+{
+    const struct alter_mirrors_request rq = {
+        .name = BYTES(""), .action = BYTES("freeze"), .topics.len = -1};
+    struct alter_mirrors_response rs;
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_ALTER_MIRRORS,
+                               .request = &rq,
+                               .response = &rs,
+                               .changes_nothing = true};
+
+    TRY(client_do(c->client, &call, c->arena));
+    *out = rs.error_code == KAFKA_INVALID_REQUEST;
+    return *out || rs.error_code == KAFKA_RESOURCE_NOT_FOUND || client_is_denial(rs.error_code)
+               ? OK
+               : client_refused(c->client, "the controller", rs.error_code, rs.error_message);
+}
+
+/* Alter on the cluster is enough for a failover, so what the user cannot see is left to a controller that searches. */
+static int check_hidden(struct search *s)
+{
+    struct cli *c = s->cli;
+    const char *kind = s->hidden.at != NULL ? "group" : "topic";
+    struct cluster_nodes nodes;
+    bool is_old = false;
+
+    if (s->hidden.at == NULL) {
+        CLI_TRY(cluster_nodes_load(c, &nodes));
+        if (hidden_topics_find(c, &nodes, &s->hidden) == OK && s->hidden.at == NULL) {
+            return CLI_OK;
+        }
+    }
+    CLI_TRY(cli_check(c, has_old_controller(c, &is_old), "nothing was changed"));
+    if (!is_old) {
+        return CLI_OK;
+    }
+    return refuse(s, s->hidden.at == NULL
+                         ? BYTES("The command cannot tell whether a group would skip records, "
+                                 "because a broker does not list its topics. Try again.")
+                         : arena_format(c->arena,
+                                        "The controller is too old to check whether a group would "
+                                        "skip records, and this user may not describe %s %.*s. Use "
+                                        "one with Describe on all groups and topics.",
+                                        kind, BYTES_ARG(cli_plain(c->arena, s->hidden))));
+}
+
+int link_check_unset_offsets(struct cli *c, enum link_ending ending)
+{
+    struct describe_links_response rs;
+    bool is_upgraded, has_topics = false;
+
+    if (cli_has(c, CLI_OPT_FORCE)) {
+        return CLI_OK;
+    }
+    CLI_TRY(cli_check(c, link_has_first_offsets(c, &is_upgraded), "nothing was changed"));
+    if (is_upgraded) {
+        return CLI_OK;
+    }
+    CLI_TRY(
+        cli_check(c, link_query(c, c->arena, c->arguments[0], false, &rs), "nothing was changed"));
+    if (rs.error_code != KAFKA_RESOURCE_NOT_FOUND) { /* orphan topics have no link */
+        CLI_TRY(cli_check_kafka(c, c->arguments[0], rs.error_code, rs.error_message));
+    }
+    if (rs.links.len != 1 || link_skips(rs.links.at->skipped_steps, "offsets")) {
+        return CLI_OK;
+    }
+    struct search s = {.cli = c, .ending = ending, .link = rs.links.at};
+
+    for (int32_t i = 0; !has_topics && i < s.link->mirrors.len; i++) {
+        has_topics = is_affected(&s, s.link->mirrors.at[i].name);
+    }
+    CLI_TRY(has_topics ? search_groups(&s) : CLI_OK);
+    return check_hidden(&s);
+}
