@@ -6,8 +6,8 @@ import itertools
 
 from schema import NEVER, SCALARS, Field, Message, Struct
 
-READ = {"ProduceRequest", "FetchRequest"}
-WRITTEN = {"ProduceResponse", "FetchResponse"}
+READ = {"ProduceRequest", "FetchRequest", "ShareFetchRequest", "ShareAcknowledgeRequest"}
+WRITTEN = {"ProduceResponse", "FetchResponse", "ShareFetchResponse", "ShareAcknowledgeResponse"}
 NUMBERS = {"int16", "int32", "int64", "error"}
 
 
