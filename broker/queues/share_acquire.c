@@ -262,10 +262,11 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     const struct share_call *call = part->call;
     const struct core *c = sp->partition->core;
     int64_t now_ms = (int64_t)(c->now_us / US_PER_MS);
+    struct share_range ranges[SHARE_REPLY_RANGES_MAX];
     struct walk w = {
         .sp = sp,
         .part = part,
-        .reply = {.part = part, .reader = &sp->reader},
+        .reply = {.part = part, .reader = &sp->reader, .ranges = ranges},
         .holder = {.member = call->member, .client_id = call->client_id, .now_ms = now_ms},
         .hiding = {.holder = call->member,
                    .client_id = call->client_id,

@@ -7,11 +7,12 @@
 
 enum { SHARE_REPLY_RANGES_MAX = 512 }; /* a batch with more acquired ranges is sent whole */
 
-/* The caller sets the first two fields, and zeroes the others. */
+/* The caller sets the first three fields, and zeroes the last. */
 struct share_reply {
     struct share_part *part;
     struct share_reader *reader;
-    struct share_range ranges[SHARE_REPLY_RANGES_MAX]; /* acquired in the reader's current batch */
+    /* Acquired in the reader's current batch. Room for SHARE_REPLY_RANGES_MAX, which need not be initialized. */
+    struct share_range *ranges;
     size_t range_count;
 };
 
