@@ -1,23 +1,26 @@
 #!/usr/bin/env python3
 """Links neither skip nor repeat records in clusters that also run the last release. WEIR_OLD names its binary."""
 import contextlib
+import os
+import pathlib
 import re
-import shlex
 import subprocess
 
+from acl_cluster import AUTHORIZER
 from ask import Client
-from cli import REFUSED, retry, weir
+from cli import REFUSED, retry, rows, weir
 from cluster import Cluster
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, await_round, leave_uncommitted, link, offsets
 from first_offsets_test import DELETE
 from http_api import Api
 from links import SMALL, small_node, values
-from node import WAIT_S, WEIR, Tests, free_port, until
+from node import CLI, WAIT_S, WEIR, Tests, free_port, until
 from releases import LAST, LAST_LEVEL
 from standby_test import PROMOTE, notes
 
 FROM_START, DELETED = [(1, 0), (0, 0)], [(1, None), (None, None)]
+AUTHORIZED = AUTHORIZER, "allow.everyone.if.no.acl.found=true"
 
 
 def positions(west):
@@ -55,9 +58,28 @@ def refusal_by_controller(west, *command):
     return done.stderr
 
 
-def follow(west, said):
-    for line in re.findall(r"^  weir (group seek .*)", said, re.MULTILINE):
-        weir(west.at, *shlex.split(line))
+def level(west):
+    with Client(west.brokers[0].at) as client:
+        features = client.call("api_versions", 3, client_software_name="test", client_software_version="1")["finalized_features"]
+    return next(feature["max_version_level"] for feature in features if feature["name"] == "weir.feature.level")
+
+
+def commands(said):
+    return re.findall(r"^  (weir group seek .*)", said, re.MULTILINE)
+
+
+def follow(west, said, **variables):
+    script = "\n".join(['weir() { "$WEIR" "$@"; }', *commands(said)])
+    done = subprocess.run(["bash", "-ec", script], cwd=west.folder, capture_output=True, text=True, timeout=WAIT_S, check=False,
+                          env={**os.environ, "WEIR": CLI, "WEIR_BOOTSTRAP": west.at, **variables})
+    assert done.returncode == 0, done.stderr
+
+
+def subscribe(east, topic, *groups):
+    with Client(east.at) as client:
+        for group in groups:
+            client.call("consumer_group_heartbeat", 1, group_id=group, member_id="m", rebalance_timeout_ms=300000,
+                        subscribed_topic_names=[topic], topic_partitions=[])
 
 
 def a_promotion_after_a_rollback_repeats_nothing():
@@ -96,9 +118,7 @@ def the_command_refuses_in_place_of_an_old_controller():
     odd = "-it's; $(odd)"
     with standby() as (east, west):
         retry(east.at, "topic", "create", "wide", "--partitions", "150")
-        with Client(east.at) as client:
-            client.call("consumer_group_heartbeat", 1, group_id=odd, member_id="m", rebalance_timeout_ms=300000,
-                        subscribed_topic_names=["wide"], topic_partitions=[])
+        subscribe(east, "wide", odd)
         until(lambda: len(offsets(west.brokers[0], odd)) == 150)
         east.kill9()
         install(west, LAST, *west.brokers, *west.controllers)
@@ -112,6 +132,90 @@ def the_command_refuses_in_place_of_an_old_controller():
         assert values(west.at, "orders", "--group", "classic", "--from", "end") == ["unread"]
 
 
+def pasted_commands_reach_the_standby():
+    with standby() as (east, west):
+        file = pathlib.Path(west.folder, "the standby.properties")
+        file.write_text(f"bootstrap.servers={west.at}\n", encoding="utf-8")
+        variables = {"WEIR_BOOTSTRAP": east.at, "HOME": west.folder, "XDG_CONFIG_HOME": west.folder}
+        weir(west.at, "profile", "create", "west", env=variables)
+        for group, options in enumerate((("-b", west.at), ("--command-config", str(file)), ("--profile", "west"))):
+            subscribe(east, "orders", str(group))
+            until(lambda group=group: offsets(west.brokers[0], str(group)))
+            follow(west, weir(None, *FAILOVER, *options, expect=REFUSED, env=variables)[1], **variables)
+            weir(west.at, *FAILOVER, "--dry-run")
+        assert positions(west) == FROM_START
+
+
+def pasted_commands_reach_groups_with_unprintable_names():
+    groups = "tab\t0", "-it's\n\\x41!", "left\u202eright", "classic\0"
+    with standby() as (east, west):
+        subscribe(east, "orders", *groups)
+        until(lambda: all(offsets(west.brokers[0], group) for group in groups))
+        follow(west, refusal(west, *FAILOVER))
+        assert [offsets(west.brokers[0], group)[1] for group in groups] == [0, 0, 0, -1] and positions(west) == FROM_START
+        said = refusal(west, *FAILOVER)
+        assert "Kafka client" in said and not commands(said), said
+
+
+def a_long_list_of_commands_is_cut():
+    with standby() as (east, west):
+        subscribe(east, "orders", *(f"group-{i}" for i in range(1001)))
+        until(lambda: "  3 more commands" in refusal(west, *FAILOVER))
+        shown = commands(refusal(west, *FAILOVER))
+        assert len(shown) == 1000
+        follow(west, "".join(f"  {line}\n" for line in shown[:3]))
+        said = refusal(west, *FAILOVER)
+        assert "more commands" not in said and commands(said)[-1].endswith(" modern")
+
+
+def an_unavailable_coordinator_stops_a_failover_and_a_deletion():
+    with small_node() as east, Cluster(LAST).set(*SMALL, "offsets.topic.replication.factor=1") as west:
+        leave_uncommitted(east)
+        link(west, east, "--replicas", "3")
+        coordinator = west.members[rows(west.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"] - 1]
+        coordinator.stop()
+        assert "nothing was changed" in refusal(west, *FAILOVER, "--timeout", "3")
+        retry(west.at, *FAILOVER, "--force")
+        said = refusal(west, *DELETE, "--timeout", "3")
+        assert "coordinator or a partition is unavailable" in said, said
+        coordinator.start()
+        retry(west.at, *DELETE)
+
+
+def a_dry_run_says_what_it_cannot_check():
+    with standby(*AUTHORIZED) as (_, west):
+        weir(west.at, "acl", "add", "alice", "--topic", "orders", "--operation", "read")
+        assert "can still be refused" in weir(west.at, *FAILOVER, "--dry-run")[1]
+        assert "could skip records" in refusal(west, *FAILOVER)
+
+
+def a_failover_names_offsets_that_retention_has_passed():
+    with standby() as (east, west):
+        subscribe(east, "orders", *(f"other-{i}" for i in range(11)))
+        until(lambda: len(commands(refusal(west, *FAILOVER))) == 13)
+        follow(west, refusal(west, *FAILOVER))
+        assert "before the log start" not in weir(west.at, *FAILOVER, "--dry-run")[1]
+        weir(east.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
+        until(lambda: values(west.at, "orders") == ["unread"])
+        east.kill9()
+        install(west, LAST, *west.brokers, *west.controllers)
+        said = weir(west.at, *FAILOVER)[1]
+        assert "group modern is before the log start" in said and "group classic is before" not in said and "2 more groups" in said, said
+
+
+def finishing_the_upgrade_ends_the_refusal():
+    with standby() as (east, west):
+        east.kill9()
+        for member in west.members:
+            del member.settings["weir.feature.level.max"]
+        install(west, WEIR, *west.members)
+        until(lambda: level(west) > LAST_LEVEL)
+        assert "could skip records" in refusal(west, *DELETE, "--failover", "--dry-run")
+        retry(west.at, *FAILOVER)
+        retry(west.at, *DELETE)
+        assert positions(west) == FROM_START
+
+
 def the_console_refuses_in_place_of_an_old_controller():
     with standby() as (east, west):
         east.kill9()
@@ -121,14 +225,13 @@ def the_console_refuses_in_place_of_an_old_controller():
         install(west, WEIR, *west.brokers)
         status, said = api.ask("POST", "/links/dr/failover")
         assert status == 409 and "could skip records" in str(said) and "weir group seek" in str(said), said
-        follow(west, refusal(west, *FAILOVER))
+        follow(west, said["error"], WEIR_BOOTSTRAP=east.at, STANDBY=west.at)
         api.post("/links/dr/failover")
 
 
 def what_the_user_cannot_see_needs_a_new_controller():
     for kind, name in ("group", "modern"), ("topic", "orders"):
-        with standby("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                     "allow.everyone.if.no.acl.found=true") as (east, west):
+        with standby(*AUTHORIZED) as (east, west):
             east.kill9()
             follow(west, refusal(west, *FAILOVER))
             install(west, LAST, *west.controllers)
@@ -194,6 +297,13 @@ if LAST:
     tests.test(a_promotion_does_not_wait_for_the_upgrade)
     tests.test(a_failover_skips_nothing)
     tests.test(the_command_refuses_in_place_of_an_old_controller)
+    tests.test(pasted_commands_reach_the_standby)
+    tests.test(pasted_commands_reach_groups_with_unprintable_names)
+    tests.test(a_long_list_of_commands_is_cut)
+    tests.test(an_unavailable_coordinator_stops_a_failover_and_a_deletion)
+    tests.test(a_dry_run_says_what_it_cannot_check)
+    tests.test(a_failover_names_offsets_that_retention_has_passed)
+    tests.test(finishing_the_upgrade_ends_the_refusal)
     tests.test(the_console_refuses_in_place_of_an_old_controller)
     tests.test(what_the_user_cannot_see_needs_a_new_controller)
     tests.test(a_failover_is_refused_until_the_offsets_are_set)

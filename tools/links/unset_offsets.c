@@ -4,17 +4,24 @@
  */
 #include "tools/links/unset_offsets.h"
 
+#include "base/array.h"
+#include "base/sort.h"
 #include "protocol/first_offsets.h"
+#include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
 #include "tools/admin/hidden_topics.h"
+#include "tools/links/seek_advice.h"
 
 enum { COMMANDS_SHOWN_MAX = 1000, EMBEDDED_COMMANDS_SHOWN_MAX = 10, PARTITIONS_TEXT_BYTES = 400 };
+enum { WARNINGS_MAX = 10 };
 
 struct search {
     struct cli *cli;
     enum link_ending ending;
+    bool is_upgraded;
     const struct describe_links_response_link *link;
-    int32_t command_count;
+    struct cluster_offset *starts; /* of the partitions that fail over, in order */
+    int32_t start_count, command_count, passed_count;
     struct bytes hidden; /* a group or topic that the user may not describe, or null */
     bool is_incomplete;  /* a coordinator or a partition is unavailable */
 };
@@ -49,6 +56,77 @@ static int refuse(const struct search *s, struct bytes why)
     return end_refusal(s);
 }
 
+/* ---- offsets that retention has passed ---- */
+
+/* Partitions that fail or have no leader get no warning. */
+static void load_starts(struct search *s)
+{
+    struct cli *c = s->cli;
+    int32_t capacity = 0;
+
+    for (int32_t i = 0; i < s->link->mirrors.len; i++) {
+        const struct describe_links_response_mirror *m = &s->link->mirrors.at[i];
+
+        for (int32_t k = 0; k < m->partitions.len && link_fails_over(c, s->link, m->name); k++) {
+            const struct cluster_offset start = {.topic = m->name,
+                                                 .partition = k,
+                                                 .leader = m->partitions.at[k].leader,
+                                                 .at = CLUSTER_OFFSET_START};
+
+            if (start.leader >= 0) {
+                (void)ARRAY_APPEND(c->arena, s->starts, s->start_count, capacity, start);
+            }
+        }
+    }
+    if (s->start_count > 0) {
+        (void)cluster_offsets(c->client, c->arena, s->starts, s->start_count, CLUSTER_READ_ALL);
+    }
+}
+
+static int compare_start(const struct cluster_offset *start, const struct group_offset *o)
+{
+    const int order = bytes_compare(start->topic, o->topic);
+
+    return order != 0 ? order : COMPARE(start->partition, o->partition);
+}
+
+static bool is_passed(const struct search *s, const struct group_offset *o)
+{
+    const int32_t at = LOWER_BOUND(i, s->start_count, compare_start(&s->starts[i], o) < 0);
+
+    return o->committed >= 0 && at < s->start_count && compare_start(&s->starts[at], o) == 0 &&
+           s->starts[at].error == KAFKA_NONE && o->committed < s->starts[at].offset;
+}
+
+/* An offset that a seek has set does not follow the log start. This only warns, because an abandoned group looks the same. */
+static void warn_if_passed(struct search *s, const struct group_view_group *g)
+{
+    for (int32_t i = 0; g->type != GROUP_SHARE && i < g->offset_count; i++) {
+        if (!is_passed(s, &g->offsets[i])) {
+            continue;
+        }
+        if (s->passed_count++ < WARNINGS_MAX) {
+            cli_note(s->cli,
+                     "warning: group %.*s is before the log start of %.*s[%d], and could skip "
+                     "records. Start it with auto.offset.reset=earliest.",
+                     BYTES_ARG(cli_plain(s->cli->arena, g->name)), BYTES_ARG(g->offsets[i].topic),
+                     g->offsets[i].partition);
+        }
+        return;
+    }
+}
+
+static void warn_of_passed(struct search *s, const struct group_view *v)
+{
+    for (int32_t i = 0; i < v->count; i++) {
+        warn_if_passed(s, &v->groups[i]);
+    }
+    if (s->passed_count > WARNINGS_MAX) {
+        cli_note(s->cli, "warning: the same applies to %d more groups",
+                 s->passed_count - WARNINGS_MAX);
+    }
+}
+
 /* ---- the offsets that the user can read ---- */
 
 static int32_t commands_shown_max(const struct cli *c)
@@ -56,7 +134,6 @@ static int32_t commands_shown_max(const struct cli *c)
     return c->embedding == NULL ? COMMANDS_SHOWN_MAX : EMBEDDED_COMMANDS_SHOWN_MAX;
 }
 
-/* Any client of the source can choose a group's name, and operators paste the command into a shell. */
 static void print_command(struct search *s, struct bytes group, struct bytes topic,
                           const char *partitions)
 {
@@ -68,11 +145,7 @@ static void print_command(struct search *s, struct bytes group, struct bytes top
                  "link last read them during an upgrade. Set their offsets on this cluster first:");
     }
     if (s->command_count++ < commands_shown_max(c)) {
-        const struct bytes word = cli_quoted(c->arena, cli_plain(c->arena, group));
-
-        (void)fprintf(cli_err(c), "  weir group seek --topic=%.*s -p %s --to start --yes %s%.*s\n",
-                      BYTES_ARG(topic), partitions,
-                      bytes_starts_with(group, BYTES("-")) ? "-- " : "", BYTES_ARG(word));
+        link_print_seek(c, group, topic, partitions);
     }
 }
 
@@ -117,12 +190,16 @@ static int search_groups(struct search *s)
     const int argument_count = c->argument_count;
     struct group_view v;
 
+    load_starts(s);
     c->argument_count = 0; /* otherwise the arguments would act as a group filter */
     const int exit = group_view_load_with(c, load_offsets, c, &v);
 
     c->argument_count = argument_count;
     if (exit == CLI_INTERRUPTED) {
         return exit;
+    }
+    if (exit == CLI_OK) {
+        warn_of_passed(s, &v);
     }
     s->is_incomplete = exit != CLI_OK || v.homeless || v.unsettled;
     for (int32_t i = 0; exit == CLI_OK && i < v.count; i++) {
@@ -135,7 +212,7 @@ static int search_groups(struct search *s)
     if (s->command_count > 0) {
         return end_refusal(s);
     }
-    return s->is_incomplete
+    return s->is_incomplete && !s->is_upgraded
                ? refuse(s, BYTES("The command cannot tell whether a group would skip records, "
                                  "because a group coordinator or a partition is unavailable. See "
                                  "`weir cluster health`, and try again."))
@@ -179,6 +256,11 @@ static int check_hidden(struct search *s)
     }
     CLI_TRY(cli_check(c, has_old_controller(c, &is_old), "nothing was changed"));
     if (!is_old) {
+        if (cli_has(c, CLI_OPT_DRY_RUN)) {
+            cli_note(c,
+                     "warning: the dry run cannot see all groups and topics, so the command can "
+                     "still be refused for a group without a commit");
+        }
         return CLI_OK;
     }
     return refuse(s, s->hidden.at == NULL
@@ -200,22 +282,24 @@ int link_check_unset_offsets(struct cli *c, enum link_ending ending)
         return CLI_OK;
     }
     CLI_TRY(cli_check(c, link_has_first_offsets(c, &is_upgraded), "nothing was changed"));
-    if (is_upgraded) {
+    /* After the upgrade the controller refuses only a deletion, which a dry run must show too. */
+    if (is_upgraded && !(cli_has(c, CLI_OPT_DRY_RUN) && cli_has(c, CLI_OPT_FAILOVER))) {
         return CLI_OK;
     }
     CLI_TRY(
-        cli_check(c, link_query(c, c->arena, c->arguments[0], false, &rs), "nothing was changed"));
+        cli_check(c, link_query(c, c->arena, c->arguments[0], true, &rs), "nothing was changed"));
     if (rs.error_code != KAFKA_RESOURCE_NOT_FOUND) { /* orphan topics have no link */
         CLI_TRY(cli_check_kafka(c, c->arguments[0], rs.error_code, rs.error_message));
     }
-    if (rs.links.len != 1 || link_skips(rs.links.at->skipped_steps, "offsets")) {
+    if (rs.links.len != 1 || link_skips(rs.links.at->skipped_steps, "offsets") ||
+        rs.links.at->checkpoint_revision != 0) {
         return CLI_OK;
     }
-    struct search s = {.cli = c, .ending = ending, .link = rs.links.at};
+    struct search s = {.cli = c, .ending = ending, .link = rs.links.at, .is_upgraded = is_upgraded};
 
     for (int32_t i = 0; !has_topics && i < s.link->mirrors.len; i++) {
         has_topics = is_affected(&s, s.link->mirrors.at[i].name);
     }
     CLI_TRY(has_topics ? search_groups(&s) : CLI_OK);
-    return check_hidden(&s);
+    return is_upgraded ? CLI_OK : check_hidden(&s);
 }
