@@ -3,8 +3,6 @@
 
 #include "tools/admin/nodes.h"
 
-/* Sets *out to the name of a hidden topic of a running broker, in c->arena, or to null. Errors as client_do(). */
-enum err hidden_topics_find(struct cli *c, const struct cluster_nodes *n, struct bytes *out);
 /* Call before concluding from `n` that a node has no replicas. Refuses if a running broker has a hidden topic. Prints any error and
  * returns an exit code. */
 int hidden_topics_refuse(struct cli *c, const struct cluster_nodes *n);

@@ -1,4 +1,7 @@
-/* tools/links/seek_advice.c: quotes the words of the command. Any client of the source can choose a group's name. */
+/* tools/links/seek_advice.c: quotes the words of the command.
+ *
+ * Any client of the source can choose a group's name.
+ */
 #include "tools/links/seek_advice.h"
 
 #include "base/text.h"

@@ -7,13 +7,14 @@
 #include "base/array.h"
 #include "base/sort.h"
 #include "protocol/first_offsets.h"
+#include "tools/admin/acls.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
-#include "tools/admin/hidden_topics.h"
 #include "tools/links/seek_advice.h"
 
 enum { COMMANDS_SHOWN_MAX = 1000, EMBEDDED_COMMANDS_SHOWN_MAX = 10, PARTITIONS_TEXT_BYTES = 400 };
 enum { WARNINGS_MAX = 10 };
+#define UNUSED_NAME "_weir-rights-check"
 
 struct search {
     struct cli *cli;
@@ -22,7 +23,7 @@ struct search {
     const struct describe_links_response_link *link;
     struct cluster_offset *starts; /* of the partitions that fail over, in order */
     int32_t start_count, command_count, passed_count;
-    struct bytes hidden; /* a group or topic that the user may not describe, or null */
+    struct bytes hidden; /* what the user may not describe, for a message; null: nothing */
     bool is_incomplete;  /* a coordinator or a partition is unavailable */
 };
 
@@ -155,7 +156,7 @@ static void search_group(struct search *s, const struct group_view_group *g)
     size_t len = 0;
 
     if (client_is_denial(g->error)) {
-        s->hidden = g->name;
+        s->hidden = arena_format(s->cli->arena, "group %.*s", BYTES_ARG(g->name));
     } else if (g->error != KAFKA_NONE && g->error != KAFKA_GROUP_ID_NOT_FOUND) {
         s->is_incomplete = true;
     }
@@ -240,19 +241,53 @@ static enum err has_old_controller(struct cli *c, bool *out)
                : client_refused(c->client, "the controller", rs.error_code, rs.error_message);
 }
 
+/* Version 0.2.0 does not say which ACLs apply to the user, so this tries a name for each ACL, and one that has none. */
+static int find_hidden_topics(struct search *s)
+{
+    struct cli *c = s->cli;
+    struct acl_view view;
+    struct metadata_response m;
+    int32_t count = 0;
+
+    CLI_TRY(acl_view_load(c, &view));
+    if (acl_view_sees_all(&view)) {
+        return CLI_OK;
+    }
+    CLI_TRY(acl_view_require(c, &view));
+    struct bytes *names = ARENA_ARRAY(c->arena, struct bytes, view.acls.len + 1);
+
+    for (int32_t i = 0; names != NULL && i < view.acls.len; i++) {
+        const struct acl_entry *acl = &view.acls.at[i];
+
+        if (acl->type == ACL_TOPIC && !bytes_equal(acl->name, ACL_WILDCARD)) {
+            names[count++] = acl->pattern == ACL_LITERAL
+                                 ? acl->name
+                                 : arena_format(c->arena, "%.*s" UNUSED_NAME, BYTES_ARG(acl->name));
+        }
+    }
+    if (names == NULL || c->arena->exhausted) {
+        return cli_no_memory(c);
+    }
+    names[count++] = BYTES(UNUSED_NAME);
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, names, count, &m),
+                      "nothing was changed"));
+    for (int32_t i = 0; i < m.topics.len; i++) {
+        if (client_is_denial(m.topics.at[i].error_code)) {
+            s->hidden = BYTES("every topic");
+        }
+    }
+    return CLI_OK;
+}
+
 /* Alter on the cluster is enough for a failover, so what the user cannot see is left to a controller that searches. */
 static int check_hidden(struct search *s)
 {
     struct cli *c = s->cli;
-    const char *kind = s->hidden.at != NULL ? "group" : "topic";
-    struct cluster_nodes nodes;
     bool is_old = false;
 
+    CLI_TRY(s->hidden.at == NULL ? find_hidden_topics(s) : CLI_OK);
     if (s->hidden.at == NULL) {
-        CLI_TRY(cluster_nodes_load(c, &nodes));
-        if (hidden_topics_find(c, &nodes, &s->hidden) == OK && s->hidden.at == NULL) {
-            return CLI_OK;
-        }
+        return c->arena->exhausted ? cli_no_memory(c) : CLI_OK;
     }
     CLI_TRY(cli_check(c, has_old_controller(c, &is_old), "nothing was changed"));
     if (!is_old) {
@@ -263,14 +298,12 @@ static int check_hidden(struct search *s)
         }
         return CLI_OK;
     }
-    return refuse(s, s->hidden.at == NULL
-                         ? BYTES("The command cannot tell whether a group would skip records, "
-                                 "because a broker does not list its topics. Try again.")
-                         : arena_format(c->arena,
-                                        "The controller is too old to check whether a group would "
-                                        "skip records, and this user may not describe %s %.*s. Use "
-                                        "one with Describe on all groups and topics.",
-                                        kind, BYTES_ARG(cli_plain(c->arena, s->hidden))));
+    return refuse(
+        s, arena_format(
+               c->arena,
+               "The controller is too old to check whether a group would skip records, and this "
+               "user may not describe %.*s. Use one with Describe on all groups and topics.",
+               BYTES_ARG(cli_plain(c->arena, s->hidden))));
 }
 
 int link_check_unset_offsets(struct cli *c, enum link_ending ending)
