@@ -8,7 +8,7 @@ import subprocess
 
 from acl_cluster import AUTHORIZER
 from ask import Client
-from cli import REFUSED, retry, rows, weir
+from cli import PARTLY, REFUSED, retry, rows, weir
 from cluster import Cluster
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, await_round, leave_uncommitted, link, offsets
@@ -157,6 +157,27 @@ def pasted_commands_reach_groups_with_unprintable_names():
         assert "Kafka client" in said and not commands(said), said
 
 
+def an_undo_leaves_no_group_without_an_offset():
+    with standby() as (east, west):
+        east.kill9()
+        for group, status in ("classic", PARTLY), ("modern", REFUSED):
+            said = weir(west.at, "group", "seek", group, "--topic", "orders", "--to", "start", "--yes", folder=west.folder)[1]
+            assert "cannot restore" in said, said
+            file = re.search(r"--undo (\S+jsonl)", said)[1]
+            assert "orders[1] is skipped" in weir(west.at, "group", "seek", group, "--undo", file, "--yes", folder=west.folder, expect=status)[1]
+        assert positions(west) == FROM_START
+
+
+def an_old_cluster_fails_over_for_a_user_who_sees_everything():
+    with standby(*AUTHORIZED) as (east, west):
+        east.kill9()
+        install(west, LAST, *west.brokers, *west.controllers)
+        for acl in ("*",), ("orders",), ("or", "--prefixed"):
+            weir(west.at, "acl", "add", "ANONYMOUS", "alice", "--topic", *acl, "--operation", "all")
+        follow(west, refusal(west, *FAILOVER))
+        weir(west.at, *FAILOVER)
+
+
 def a_long_list_of_commands_is_cut():
     with standby() as (east, west):
         subscribe(east, "orders", *(f"group-{i}" for i in range(1001)))
@@ -230,13 +251,14 @@ def the_console_refuses_in_place_of_an_old_controller():
 
 
 def what_the_user_cannot_see_needs_a_new_controller():
-    for kind, name in ("group", "modern"), ("topic", "orders"):
+    for acl, hidden in ((("--group", "modern"), "group modern"), (("--topic", "orders"), "every topic"),
+                        (("--topic", "or", "--prefixed"), "every topic")):
         with standby(*AUTHORIZED) as (east, west):
             east.kill9()
             follow(west, refusal(west, *FAILOVER))
             install(west, LAST, *west.controllers)
-            weir(west.at, "acl", "add", "alice", f"--{kind}", name, "--operation", "read")
-            assert f"may not describe {kind} {name}" in refusal(west, *FAILOVER)
+            weir(west.at, "acl", "add", "alice", *acl, "--operation", "read")
+            assert f"may not describe {hidden}" in refusal(west, *FAILOVER)
             west.controllers[0].stop()
             west.controllers[0].binary = WEIR
             west.controllers[0].start()
@@ -299,6 +321,8 @@ if LAST:
     tests.test(the_command_refuses_in_place_of_an_old_controller)
     tests.test(pasted_commands_reach_the_standby)
     tests.test(pasted_commands_reach_groups_with_unprintable_names)
+    tests.test(an_undo_leaves_no_group_without_an_offset)
+    tests.test(an_old_cluster_fails_over_for_a_user_who_sees_everything)
     tests.test(a_long_list_of_commands_is_cut)
     tests.test(an_unavailable_coordinator_stops_a_failover_and_a_deletion)
     tests.test(a_dry_run_says_what_it_cannot_check)

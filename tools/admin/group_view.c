@@ -438,6 +438,7 @@ static enum err load_parts(struct cli *c, struct group_view *v, uint32_t parts)
 {
     bool has_times = (parts & GROUP_VIEW_TIMES) != 0;
 
+    v->keeps_unset_offsets = (parts & GROUP_VIEW_UNSET) != 0;
     if ((parts & (GROUP_VIEW_MEMBERS | GROUP_VIEW_EMPTY)) != 0) {
         TRY(group_view_members(c, v, parts));
     }

@@ -80,6 +80,7 @@ enum group_view_part {
     GROUP_VIEW_QUIET = 16, /* names that are not there are counted only */
     /* Globs are taken as names while some groups cannot be listed, because one of those may have that very name. */
     GROUP_VIEW_TO_DELETE = 32,
+    GROUP_VIEW_UNSET = 64, /* sets keeps_unset_offsets */
 };
 
 enum { GROUPS_AT_ONCE = 2000 };

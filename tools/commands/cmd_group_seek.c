@@ -8,6 +8,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "protocol/first_offsets.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_plan.h"
 #include "tools/admin/group_text.h"
@@ -45,7 +46,8 @@ static const struct group_offset *committed_at(const struct seek *s, struct byte
 {
     for (int32_t i = 0; s->found != NULL && i < s->found->offset_count; i++) {
         const struct group_offset *o = &s->found->offsets[i];
-        if (o->partition == partition && o->committed >= 0 && bytes_equal(o->topic, topic)) {
+        if (o->partition == partition && bytes_equal(o->topic, topic) &&
+            (o->committed >= 0 || marks_first_offset(o->metadata))) {
             return o;
         }
     }
@@ -257,6 +259,29 @@ static int plan_copy(struct seek *s)
     return add_copies(s, &v.groups[0]);
 }
 
+/* Only a link can write its mark. Without it the old offset would skip records after a failover, or repeat them after a promotion. */
+static int skip_marks(struct seek *s)
+{
+    struct group_plan *p = &s->plan;
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < p->count; i++) {
+        const struct group_move m = p->moves[i];
+
+        if (bytes_equal(m.to_metadata, FIRST_OFFSET_UNCOMMITTED)) {
+            cli_note(s->cli,
+                     "%.*s[%d] is skipped: only a link can restore its mark for a group without a "
+                     "commit; choose a position with --to",
+                     BYTES_ARG(cli_plain(s->cli->arena, m.topic)), m.partition);
+            s->skipped++;
+        } else {
+            p->moves[kept++] = m;
+        }
+    }
+    p->count = kept;
+    return kept == 0 && s->skipped > 0 ? CLI_REFUSED : CLI_OK;
+}
+
 static int plan_undo(struct seek *s)
 {
     struct group_plan *p = &s->plan;
@@ -276,7 +301,7 @@ static int plan_undo(struct seek *s)
         p->moves[i].old = o == NULL ? -1 : o->committed;
         p->moves[i].old_metadata = o == NULL ? BYTES("") : o->metadata;
     }
-    return CLI_OK;
+    return skip_marks(s);
 }
 
 /* ---- showing ---- */
@@ -393,6 +418,18 @@ static int warn_share(struct seek *s)
     return warn_if_sqs(s);
 }
 
+static void warn_of_marks(const struct seek *s)
+{
+    for (int32_t i = 0; i < s->plan.count; i++) {
+        if (bytes_equal(s->plan.moves[i].old_metadata, FIRST_OFFSET_UNCOMMITTED)) {
+            cli_note(s->cli,
+                     "this replaces a link's mark for a group without a commit, which --undo "
+                     "cannot restore");
+            return;
+        }
+    }
+}
+
 static int go(struct seek *s)
 {
     bool dry = cli_has(s->cli, CLI_OPT_DRY_RUN);
@@ -403,6 +440,7 @@ static int go(struct seek *s)
         exit = tell_active(s);
         return dry ? CLI_OK : exit;
     }
+    warn_of_marks(s);
     exit = exit == CLI_OK && s->plan.share ? warn_share(s) : exit;
     if (exit != CLI_OK || dry) {
         return exit;
@@ -444,7 +482,7 @@ static int find(struct seek *s)
     bool may_be_new =
         cli_has(s->cli, CLI_OPT_TOPIC) || s->undo.at != NULL || s->original.at != NULL;
     int exit = group_view_one(s->cli, s->group,
-                              GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS |
+                              GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_UNSET |
                                   (may_be_new ? (uint32_t)GROUP_VIEW_QUIET : 0),
                               &s->view);
 
