@@ -12,6 +12,8 @@
 /* These two begin the notes about groups that may need that offset, and lack it. The second is only a warning. */
 #define LINK_NOTE_UNKNOWN_TOPICS "The source does not list the topics of "
 #define LINK_NOTE_UNREAD         "The link cannot tell which groups lack a commit"
+/* Begins a note about a share group whose first position cannot be stored. */
+#define LINK_NOTE_UNSTORED "A mirror partition had no leader to store the position of "
 /* Ends the last note of a step that has too many. */
 #define LINK_NOTE_OMITTED " more notes are not shown."
 
@@ -25,5 +27,6 @@
 
 static inline bool link_note_stops_failover(struct bytes note)
 {
-    return bytes_starts_with(note, BYTES(LINK_NOTE_UNKNOWN_TOPICS));
+    return bytes_starts_with(note, BYTES(LINK_NOTE_UNKNOWN_TOPICS)) ||
+           bytes_starts_with(note, BYTES(LINK_NOTE_UNSTORED));
 }

@@ -65,6 +65,16 @@ void failover_notes_unknown(struct step_report *to, struct bytes group, int32_t 
         BYTES_ARG(bytes_slice(group, 0, GROUP_BYTES_MAX)), count > 1 ? ", among others" : "");
 }
 
+void failover_notes_unstored(struct step_report *to, struct bytes group)
+{
+    make_room(to);
+    step_report_note(to,
+                     LINK_NOTE_UNSTORED
+                     "share group %.*s, and perhaps of others. They could skip jobs after a "
+                     "failover, unless they have share.auto.offset.reset=earliest.",
+                     BYTES_ARG(bytes_slice(group, 0, GROUP_BYTES_MAX)));
+}
+
 void failover_notes_load(struct step_report *to, const struct link_record *link)
 {
     if (link->ended) {

@@ -16,6 +16,8 @@ void failover_notes_uncommitted(struct step_report *to, struct bytes group, stru
                                 int32_t *count);
 /* Notes that the source has not said what `count` groups read, of which this is one. */
 void failover_notes_unknown(struct step_report *to, struct bytes group, int32_t count);
+/* Notes that a share group may have no position in a partition. That stops a failover too. */
+void failover_notes_unstored(struct step_report *to, struct bytes group);
 /* Adds the stored notes, or one that says that there are none. An ended link has none. */
 void failover_notes_load(struct step_report *to, const struct link_record *link);
 /* Do the stored notes name a running group whose topics are unknown? */

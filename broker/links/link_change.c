@@ -164,7 +164,7 @@ static void ask_again(struct checkpoint_wait *w)
         link_change_refuse(
             c, KAFKA_POLICY_VIOLATION,
             BYTES("Nothing was changed, because the link cannot tell which groups lack a commit "
-                  "and could skip records. " LINK_UNKNOWN_GROUPS_ADVICE));
+                  "or a position here, and could skip records. " LINK_UNKNOWN_GROUPS_ADVICE));
     } else {
         link_change_refuse(c, KAFKA_REQUEST_TIMED_OUT,
                            BYTES("Nothing was changed, because some groups or queues are not at "

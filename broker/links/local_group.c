@@ -11,9 +11,11 @@ static int64_t first_offset(const struct group_sync *g, const struct group_posit
 {
     const struct link_topic *topic = group_sync_topic(g, p);
 
-    return topic == NULL || topic->local_starts == NULL
-               ? -1
-               : MIN(topic->local_starts[p->partition], p->offset);
+    if (topic == NULL || topic->local_starts == NULL) {
+        return -1;
+    }
+    /* If the start is unknown, 0 will do for a consumer group, because a failover moves it to the log start. */
+    return MIN(MAX(topic->local_starts[p->partition], g->group->is_share ? -1 : 0), p->offset);
 }
 
 static void begin_comparison(struct group_sync *g)

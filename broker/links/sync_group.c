@@ -112,6 +112,15 @@ const struct link_topic *group_sync_topic(const struct group_sync *g,
                : step_find_mirror(g->step.context, local->name);
 }
 
+/* True if the position's partition has no leader, and the group may get a first offset there all the same. */
+static bool needs_placeholder(const struct group_sync *g, const struct group_position *p)
+{
+    const struct link_topic *topic = group_sync_topic(g, p);
+
+    return !g->group->is_share && !g->step.context->is_final && topic != NULL &&
+           topic->local_starts != NULL && topic->local_starts[p->partition] < 0;
+}
+
 /* Returns the offset to store, or -1 for none. */
 static int64_t offset_to_store(struct group_sync *g, const struct link_topic *topic,
                                const struct group_position *p)
@@ -123,6 +132,9 @@ static int64_t offset_to_store(struct group_sync *g, const struct link_topic *to
                   BYTES_ARG(topic->name));
     }
     g->lacks_end |= end < 0;
+    if (end < 0) {
+        return needs_placeholder(g, p) && p->local < 0 ? p->interim : -1;
+    }
     if (p->is_uncommitted) { /* the start may have moved while the reading was held */
         return topic->local_starts == NULL ? -1 : MIN(topic->local_starts[p->partition], end);
     }
@@ -160,7 +172,9 @@ static void plan_commit(struct group_sync *g)
             out->committed_offset = -1; /* see FIRST_OFFSET_UNCOMMITTED */
         }
         out->partition_index = p->partition;
-        out->committed_metadata = g->is_interim && !p->is_uncommitted && p->interim != p->offset
+        const bool waits = g->is_interim || topic->local_ends[p->partition] < 0;
+
+        out->committed_metadata = waits && !p->is_uncommitted && p->interim != p->offset
                                       ? FIRST_OFFSET_WAITING
                                       : p->metadata;
         out++;
@@ -211,15 +225,21 @@ static void store_checked(struct task *t)
     task_sleep(&g->step.task, 0, has_offsets || g->group->is_gone ? g->send : group_sync_end);
 }
 
-static void store(struct group_sync *g)
+static void store(struct task *t)
 {
-    group_sync_check_finished(g, store_checked);
+    group_sync_check_finished(group_sync_of(t), store_checked);
 }
 
 void group_sync_store(struct group_sync *g)
 {
     g->is_interim = false;
-    store(g);
+    for (int32_t i = 0; i < g->group->read.len; i++) {
+        if (needs_placeholder(g, &g->group->read.at[i])) {
+            group_sync_compare(g, store);
+            return;
+        }
+    }
+    store(&g->step.task);
 }
 
 static void store_compared(struct task *t)
@@ -231,7 +251,7 @@ static void store_compared(struct task *t)
 
         g->reading->is_needed |= p->offset > MAX(p->local, p->interim);
     }
-    store(g);
+    store(t);
 }
 
 void group_sync_store_interim(struct group_sync *g)
@@ -240,7 +260,7 @@ void group_sync_store_interim(struct group_sync *g)
     if (g->group->read.len > 0) {
         group_sync_compare(g, store_compared);
     } else {
-        store(g);
+        store(&g->step.task);
     }
 }
 
@@ -431,6 +451,7 @@ keep_changed(struct group_sync *g, struct alter_share_group_offsets_request_topi
                                                (own != NULL && read->reported < own->reported));
 
         *is_ahead |= is_reset && !is_own;
+        read->is_stored = p->start_offset >= 0;
         read->own_before = is_own ? p->start_offset : -1;
         read->own_after = to->partitions.at[i].start_offset;
         if (p->start_offset < read->own_after || (is_reset && is_own)) {
@@ -449,6 +470,7 @@ static void inherit_positions(const struct source_group *group)
         const struct group_position *old =
             group_positions_find(group->written, p->topic_id, p->partition);
 
+        p->is_stored = old != NULL && old->is_stored;
         p->own_before = old != NULL ? old->own_before : -1;
         p->own_after = old != NULL ? old->own_after : p->offset;
     }
@@ -499,6 +521,7 @@ static void confirm_written(const struct group_sync *g,
 
         if (p != NULL) {
             p->own_before = p->own_after = sent->partitions.at[i].start_offset;
+            p->is_stored = true;
         }
     }
 }

@@ -286,11 +286,29 @@ static void note_group(struct step_context *context, const struct source_group *
     }
 }
 
+/* A share group's position is stored by the partition's leader, so there is no placeholder as for a consumer group. */
+static bool lacks_share_position(struct step_context *context, const struct source_group *g)
+{
+    for (int32_t i = 0; g->is_share && i < g->read.len; i++) {
+        const struct group_position *p = &g->read.at[i];
+        const struct group_position *old =
+            group_positions_find(g->written, p->topic_id, p->partition);
+        const struct image_topic *local = image_topic_by_id(context->image, p->topic_id);
+        const struct link_topic *t = local == NULL ? NULL : step_find_mirror(context, local->name);
+
+        if (t != NULL && t->local_starts != NULL && t->local_starts[p->partition] < 0 &&
+            (old == NULL || !old->is_stored)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* With a checkpoint, standby_positions.c does that. */
 static void note_uncommitted(struct step_context *context, const struct source_groups *groups)
 {
     int32_t count = 0, unknown = 0;
-    struct bytes example = BYTES("");
+    struct bytes example = BYTES(""), unstored = BYTES_NULL;
 
     if (image_link_checkpoint(context->core->image, context->link->link_id) != NULL) {
         return;
@@ -299,6 +317,9 @@ static void note_uncommitted(struct step_context *context, const struct source_g
         const struct source_group *g = &groups->all.at[i];
 
         note_group(context, g, &count);
+        if (unstored.at == NULL && lacks_share_position(context, g)) {
+            unstored = g->id;
+        }
         if (g->consumers != CONSUMERS_NONE && !g->is_share && !g->knows_topics) {
             example = unknown++ == 0 ? g->id : example;
         }
@@ -312,6 +333,9 @@ static void note_uncommitted(struct step_context *context, const struct source_g
     }
     if (unknown > 0) {
         failover_notes_unknown(report_of(context), example, unknown);
+    }
+    if (unstored.at != NULL) {
+        failover_notes_unstored(report_of(context), unstored);
     }
 }
 
