@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Groups that begin while a mirror partition has no leader skip nothing after a failover. The link uses no checkpoints."""
 import contextlib
+import re
+import tempfile
 
-from cli import REFUSED, retry, rows, weir
+from cli import REFUSED, attempt, retry, rows, weir
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, PLAIN, ask, await_round, link, offsets
 from links import SMALL, small_node
@@ -57,6 +59,20 @@ def consumer_groups_get_the_first_offset():
         assert offsets(coordinator, "early") == {0: 2, 1: 2}
 
 
+def an_undo_restores_no_placeholder():
+    with outage() as (east, coordinator, other), tempfile.TemporaryDirectory() as folder:
+        commit(east, "late")
+        until(lambda: 0 in offsets(coordinator, "late").values(), "the placeholder")
+        east.kill9()
+        other.start()
+        retry(coordinator.at, "group", "describe", "late")
+        seek = (coordinator.at, "group", "seek", "late", "--yes")
+        warning = weir(*seek, "--to", "end", folder=folder)[1]
+        undo = attempt(*seek, "--undo", re.search(r"--undo (\S+jsonl)", warning)[1], folder=folder)
+        assert offsets(coordinator, "late") == {0: 2, 1: 2}, offsets(coordinator, "late")
+        assert "cannot restore" in warning and "is skipped" in undo.stderr and undo.returncode != 0, (warning, undo)
+
+
 def a_new_share_group_stops_the_failover():
     with outage() as (east, coordinator, other):
         create_queue(east, "late-workers")
@@ -72,5 +88,6 @@ def a_new_share_group_stops_the_failover():
 
 tests = Tests()
 tests.test(consumer_groups_get_the_first_offset)
+tests.test(an_undo_restores_no_placeholder)
 tests.test(a_new_share_group_stops_the_failover)
 tests.end()

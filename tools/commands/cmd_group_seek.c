@@ -268,10 +268,10 @@ static int skip_marks(struct seek *s)
     for (int32_t i = 0; i < p->count; i++) {
         const struct group_move m = p->moves[i];
 
-        if (bytes_equal(m.to_metadata, FIRST_OFFSET_UNCOMMITTED)) {
+        if (marks_first_offset(m.to_metadata)) {
             cli_note(s->cli,
-                     "%.*s[%d] is skipped: only a link can restore its mark for a group without a "
-                     "commit; choose a position with --to",
+                     "%.*s[%d] is skipped: only a link can restore its mark for the first "
+                     "record; choose a position with --to",
                      BYTES_ARG(cli_plain(s->cli->arena, m.topic)), m.partition);
             s->skipped++;
         } else {
@@ -421,9 +421,9 @@ static int warn_share(struct seek *s)
 static void warn_of_marks(const struct seek *s)
 {
     for (int32_t i = 0; i < s->plan.count; i++) {
-        if (bytes_equal(s->plan.moves[i].old_metadata, FIRST_OFFSET_UNCOMMITTED)) {
+        if (marks_first_offset(s->plan.moves[i].old_metadata)) {
             cli_note(s->cli,
-                     "this replaces a link's mark for a group without a commit, which --undo "
+                     "this replaces a link's mark for the first record, which --undo "
                      "cannot restore");
             return;
         }
