@@ -27,7 +27,7 @@ static void print_word(struct cli *c, struct bytes word)
 
 static void print_option(struct cli *c, const char *name, struct bytes value)
 {
-    if (value.len > 0) {
+    if (value.at != NULL && value.len > 0) {
         (void)fprintf(cli_err(c), " %s", name);
         print_word(c, value);
     }
