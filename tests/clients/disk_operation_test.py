@@ -81,10 +81,15 @@ def create_on(node, path, topic, *mibs):
 
 
 def leave_free(node, path, mib):
-    with tempfile.NamedTemporaryFile(dir=Path(path).parent, delete=False) as ballast, contextlib.suppress(OSError):
-        for _ in range(shutil.disk_usage(path).free // MIB - mib):
-            os.write(ballast.fileno(), bytes(MIB))
-    until(lambda: mib == 0 or disks(node)[path]["free_bytes"] <= (mib + 1) * MIB)
+    """Fills the disk more than once if needed, because the node frees journal files and its reserve at times of its own."""
+    def fill():
+        with contextlib.suppress(OSError):
+            for _ in range(shutil.disk_usage(path).free // MIB - mib):
+                os.write(ballast.fileno(), bytes(MIB))
+        return mib == 0 or disks(node)[path]["free_bytes"] <= (mib + 1) * MIB
+
+    with tempfile.NamedTemporaryFile(dir=Path(path).parent, delete=False) as ballast:
+        until(fill, f"{mib} MiB of free space")
     return ballast.name
 
 
@@ -199,6 +204,11 @@ def a_full_disk_ends_no_backup_hold_on_another(a, b, c):
         def is_compacted():
             return any(client.fetch("keys", 0, 0)["records"][:8])  # the first base offset
 
+        def is_reported():
+            leave_free(node, b, 5)
+            health = attempt(node.at, "cluster", "health")
+            return health.returncode == CHECK and f"of disk space left in {b}" in health.stdout
+
         def is_full():
             with contextlib.suppress(Refused):
                 client.produce("t", 0, HALF_MIB)
@@ -209,8 +219,7 @@ def a_full_disk_ends_no_backup_hold_on_another(a, b, c):
         weir(node.at, "disk", "drain", "1", a, "--cancel")
         weir(node.at, "backup", "enable")
         until(lambda: "{" in attempt(node.at, "backup", "list", "-o", "jsonl").stdout)
-        leave_free(node, b, 5)
-        assert f"of disk space left in {b}" in weir(node.at, "cluster", "health", expect=CHECK)[0]
+        until(is_reported)
         leave_free(node, b, 0)
         until(is_full)
         client.create("keys", 1, {"cleanup.policy": "compact", "segment.ms": "1", "max.compaction.lag.ms": "1"})
