@@ -12,10 +12,14 @@
 #define FIRST_OFFSET_UNCOMMITTED BYTES("weir-link:uncommitted")
 /* The source has a commit, which waits for its output. */
 #define FIRST_OFFSET_WAITING BYTES("weir-link:waiting")
+/* `weir group seek` has replaced one of those. It is a client's commit, but it still moves up to the log start when the topic becomes
+ * writable. Version 0.2.0 does not move it, so below feature level 5 a failover is refused if retention has passed it. */
+#define FIRST_OFFSET_CHOSEN BYTES("weir-link:chosen")
 
 /* The replica_id of the coordinator's ListOffsets. The leader refuses it until it knows of the failover, and so has paused retention. */
 enum { FIRST_OFFSET_REPLICA_ID = -30770 };
 
+/* Returns true for the texts that only a link may write. */
 static inline bool marks_first_offset(struct bytes metadata)
 {
     return bytes_equal(metadata, FIRST_OFFSET_UNCOMMITTED) ||

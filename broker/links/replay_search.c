@@ -11,7 +11,8 @@
 #include "protocol/first_offsets.h"
 #include "schema/apis.h"
 
-enum { PAGE_GROUPS = 16, FOUND_BYTES_MAX = 40, CALL_US = 3 * US_PER_S, AT_LATEST = -1 };
+enum { PAGE_GROUPS = 16, FOUND_BYTES_MAX = 40, CALL_US = 3 * US_PER_S };
+enum { AT_LATEST = -1, AT_EARLIEST = -2 };
 
 static task_step next_node, next_page, next_offset;
 
@@ -36,12 +37,12 @@ static void call_failed(struct task *t, task_step *next)
 }
 
 static void list_ends(struct replay_search *s, struct task_target to,
-                      struct list_offsets_request_topic topic, task_step *next)
+                      struct list_offsets_request_topic topic, int64_t at, task_step *next)
 {
     const struct list_offsets_request in = {.replica_id = -1, .topics = {&topic, 1}};
 
     for (int32_t i = 0; i < topic.partitions.len; i++) {
-        topic.partitions.at[i].timestamp = AT_LATEST;
+        topic.partitions.at[i].timestamp = at;
         topic.partitions.at[i].weir_time_of_offset = -1;
     }
     task_call(&s->task,
@@ -71,7 +72,51 @@ static const struct offset_fetch_response_group_topic *current_topic(const struc
     return &s->fetched.groups.at[s->group].topics.at[s->topic];
 }
 
-/* An offset at the end, as in an empty partition, repeats nothing. */
+struct known_start {
+    struct map_link link;
+    struct uuid topic_id;
+    int32_t partition;
+    int64_t offset;
+};
+
+static int32_t current_partition(const struct replay_search *s)
+{
+    return current_topic(s)->partitions.at[s->partition].partition_index;
+}
+
+static uint64_t current_hash(const struct replay_search *s)
+{
+    const struct uuid *id = &current_topic(s)->topic_id;
+
+    return bytes_hash((struct bytes){(const uint8_t *)id, sizeof(*id)},
+                      (uint64_t)current_partition(s));
+}
+
+static bool is_current(const struct map_link *link, const void *search)
+{
+    const struct known_start *start = CONTAINER_OF(link, const struct known_start, link);
+
+    return start->partition == current_partition(search) &&
+           uuid_equal(start->topic_id, current_topic(search)->topic_id);
+}
+
+static void start_listed(struct task *t)
+{
+    struct replay_search *s = search_of(t);
+    struct known_start *start = ARENA_NEW(t->arena, struct known_start);
+
+    if (start == NULL || !has_ends(s)) {
+        give_up(t);
+        return;
+    }
+    start->topic_id = current_topic(s)->topic_id;
+    start->partition = current_partition(s);
+    start->offset = s->ends.topics.at->partitions.at->offset;
+    map_add(&s->starts, current_hash(s), &start->link);
+    next_offset(t);
+}
+
+/* `end` is the log end in a search for replays, and the log start in one for skips. */
 static void compare(struct replay_search *s, int64_t end)
 {
     const struct offset_fetch_response_group_partition *p =
@@ -93,6 +138,15 @@ static void end_listed(struct task *t)
     compare(s, s->ends.topics.at->partitions.at->offset);
     s->partition++;
     next_offset(t);
+}
+
+static void list_current(struct replay_search *s, struct bytes name, int64_t at, task_step *next)
+{
+    struct list_offsets_request_partition one = {.partition_index = current_partition(s),
+                                                 .current_leader_epoch = -1};
+
+    list_ends(s, task_leader(current_topic(s)->topic_id, one.partition_index),
+              (struct list_offsets_request_topic){.name = name, .partitions = {&one, 1}}, at, next);
 }
 
 /* Any client of the source can choose a group's name, and operators paste the command into a shell. */
@@ -128,6 +182,16 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             give_up(&s->task);
             return false;
         }
+        if (s->target == SEARCH_SKIPS && !mirror_is_writable(mirror) &&
+            bytes_equal(p->metadata, FIRST_OFFSET_CHOSEN)) {
+            struct map_link *start = map_find(&s->starts, current_hash(s), is_current, s);
+
+            if (start == NULL) {
+                list_current(s, name, AT_EARLIEST, start_listed);
+                return false;
+            }
+            compare(s, CONTAINER_OF(start, struct known_start, link)->offset);
+        }
         if ((p->committed_offset < 0) != (s->target == SEARCH_SKIPS) ||
             !bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
             continue;
@@ -139,12 +203,7 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
         const int64_t copied_end = mirror_partition_offsets(mirror, p->partition_index).end_offset;
 
         if (mirror->state != MIRROR_PROMOTED || copied_end < 0) {
-            struct list_offsets_request_partition one = {.partition_index = p->partition_index,
-                                                         .current_leader_epoch = -1};
-
-            list_ends(s, task_leader(mirror->topic_id, p->partition_index),
-                      (struct list_offsets_request_topic){.name = name, .partitions = {&one, 1}},
-                      end_listed);
+            list_current(s, name, AT_LATEST, end_listed);
             return false;
         }
         compare(s, copied_end);
@@ -206,7 +265,7 @@ static void confirm_node(struct replay_search *s)
     }
     list_ends(s, task_node(s->node),
               (struct list_offsets_request_topic){.name = OFFSETS_TOPIC, .partitions = led},
-              node_confirmed);
+              AT_LATEST, node_confirmed);
 }
 
 static void next_page(struct task *t)
@@ -303,6 +362,7 @@ void replay_search_end(struct replay_search *s)
 {
     if (s->done != NULL) {
         task_deinit(&s->task);
+        map_deinit(&s->starts);
         arena_deinit(&s->page);
         s->done = NULL;
     }

@@ -4,10 +4,12 @@
  * deletion of a link therefore need a search that finds none. It changes nothing, so a failover still has all offsets.
  *
  * Those from below level 5 are -1, and protect a group only once a coordinator of this version has moved them after the failover. So a
- * failover at such a level, and the deletion of a link that may still have them, need a search for those. Any core.
+ * failover at such a level, and the deletion of a link that may still have them, need a search for those. It also finds the offsets
+ * that an operator has chosen in their place, if retention has passed them. Any core.
  */
 #pragma once
 
+#include "base/hash_map.h"
 #include "broker/calls/task.h"
 #include "broker/image/cluster_links.h"
 #include "broker/image/features.h"
@@ -33,6 +35,7 @@ struct replay_search {
     struct leader *coordinators; /* by partition; the broker is -1 once it has been searched */
     int32_t coordinator_count, node;
     struct list_groups_response listed; /* the node's groups that are not fetched yet */
+    struct map starts;                  /* log starts, so that each is requested only once */
     struct arena page;                  /* has the rest */
     struct offset_fetch_response fetched;
     int32_t group, topic, partition; /* the place in `fetched` */

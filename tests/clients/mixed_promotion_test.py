@@ -210,27 +210,64 @@ def a_dry_run_says_what_it_cannot_check():
         assert "could skip records" in refusal(west, *FAILOVER)
 
 
-def a_failover_names_offsets_that_retention_has_passed():
+def trim(east, west):
+    weir(east.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
+    until(lambda: values(west.at, "orders") == ["unread"])
+    east.kill9()
+
+
+def finish_upgrade(west):
+    for member in west.members:
+        del member.settings["weir.feature.level.max"]
+    install(west, WEIR, *west.members)
+    until(lambda: level(west) > LAST_LEVEL)
+
+
+def abandoned_groups_do_not_stop_a_failover():
     with standby() as (east, west):
-        subscribe(east, "orders", *(f"other-{i}" for i in range(11)))
-        until(lambda: len(commands(refusal(west, *FAILOVER))) == 13)
+        for i in range(12):
+            weir(west.at, "group", "seek", f"abandoned-{i}", "--topic", "orders", "--to", "start", "--yes", folder=west.folder)
+        trim(east, west)
         follow(west, refusal(west, *FAILOVER))
-        assert "before the log start" not in weir(west.at, *FAILOVER, "--dry-run")[1]
-        weir(east.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
-        until(lambda: values(west.at, "orders") == ["unread"])
-        east.kill9()
-        install(west, LAST, *west.brokers, *west.controllers)
         said = weir(west.at, *FAILOVER)[1]
-        assert "group modern is before the log start" in said and "group classic is before" not in said and "2 more groups" in said, said
+        assert "group abandoned-0 is before the log start" in said and "2 more groups" in said, said
+
+
+def a_failover_is_refused_if_retention_has_passed_a_seek():
+    with standby() as (east, west):
+        said = refusal(west, *FAILOVER)
+        follow(west, said + said)
+        weir(west.at, *FAILOVER, "--dry-run")
+        trim(east, west)
+        install(west, LAST, *west.brokers)
+        assert "seek modern --topic orders -p 0 --to start" in refusal_by_controller(west, *FAILOVER)
+        install(west, LAST, *west.controllers)
+        for command in (FAILOVER, (*DELETE, "--failover")):
+            said = refusal(west, *command)
+            assert "set earlier" in said and len(commands(said)) == 1, said
+        follow(west, said)
+        weir(west.at, *FAILOVER)
+        assert positions(west) == [(1, 0), (1, 0)]
+
+
+def a_seek_follows_the_log_start_after_the_upgrade():
+    with standby("offset.metadata.max.bytes=1") as (east, west):
+        follow(west, refusal(west, *FAILOVER))
+        weir(west.at, "group", "seek", "modern", "-p", "1", "--to", "end", "--yes", folder=west.folder)
+        trim(east, west)
+        finish_upgrade(west)
+        retry(west.at, *FAILOVER)
+        until(lambda: positions(west) == [(1, 0), (1, 1)])
+        with Client(west.brokers[0].at) as client:
+            client.call("offset_commit", 8, group_id="modern", generation_id_or_member_epoch=-1, member_id="", topics=[
+                {"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 0, "committed_metadata": "weir-link:chosen"}]}])
+        assert positions(west)[1] == (0, 1)
 
 
 def finishing_the_upgrade_ends_the_refusal():
     with standby() as (east, west):
         east.kill9()
-        for member in west.members:
-            del member.settings["weir.feature.level.max"]
-        install(west, WEIR, *west.members)
-        until(lambda: level(west) > LAST_LEVEL)
+        finish_upgrade(west)
         assert "could skip records" in refusal(west, *DELETE, "--failover", "--dry-run")
         retry(west.at, *FAILOVER)
         retry(west.at, *DELETE)
@@ -326,7 +363,9 @@ if LAST:
     tests.test(a_long_list_of_commands_is_cut)
     tests.test(an_unavailable_coordinator_stops_a_failover_and_a_deletion)
     tests.test(a_dry_run_says_what_it_cannot_check)
-    tests.test(a_failover_names_offsets_that_retention_has_passed)
+    tests.test(abandoned_groups_do_not_stop_a_failover)
+    tests.test(a_failover_is_refused_if_retention_has_passed_a_seek)
+    tests.test(a_seek_follows_the_log_start_after_the_upgrade)
     tests.test(finishing_the_upgrade_ends_the_refusal)
     tests.test(the_console_refuses_in_place_of_an_old_controller)
     tests.test(what_the_user_cannot_see_needs_a_new_controller)

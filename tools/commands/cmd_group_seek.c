@@ -67,6 +67,9 @@ static enum err add_move(struct seek *s, struct bytes topic, int32_t partition, 
                            .start = -1,
                            .end = -1};
 
+    if (marks_first_offset(m.old_metadata) || bytes_equal(m.old_metadata, FIRST_OFFSET_CHOSEN)) {
+        m.to_metadata = FIRST_OFFSET_CHOSEN;
+    }
     return group_plan_add(s->cli->arena, &s->plan, &m);
 }
 

@@ -25,6 +25,7 @@ struct search {
     int32_t start_count, command_count, passed_count;
     struct bytes hidden; /* what the user may not describe, for a message; null: nothing */
     bool is_incomplete;  /* a coordinator or a partition is unavailable */
+    bool has_outdated_seek;
 };
 
 /* After a forced failover, an upgraded coordinator sets the offsets only while the link exists. */
@@ -59,7 +60,6 @@ static int refuse(const struct search *s, struct bytes why)
 
 /* ---- offsets that retention has passed ---- */
 
-/* Partitions that fail or have no leader get no warning. */
 static void load_starts(struct search *s)
 {
     struct cli *c = s->cli;
@@ -79,8 +79,9 @@ static void load_starts(struct search *s)
             }
         }
     }
-    if (s->start_count > 0) {
-        (void)cluster_offsets(c->client, c->arena, s->starts, s->start_count, CLUSTER_READ_ALL);
+    if (s->start_count > 0 &&
+        cluster_offsets(c->client, c->arena, s->starts, s->start_count, CLUSTER_READ_ALL) != OK) {
+        s->start_count = 0;
     }
 }
 
@@ -91,27 +92,33 @@ static int compare_start(const struct cluster_offset *start, const struct group_
     return order != 0 ? order : COMPARE(start->partition, o->partition);
 }
 
-static bool is_passed(const struct search *s, const struct group_offset *o)
+/* Returns the log start of the offset's partition, or -1 if it is unknown. */
+static int64_t start_of(const struct search *s, const struct group_offset *o)
 {
     const int32_t at = LOWER_BOUND(i, s->start_count, compare_start(&s->starts[i], o) < 0);
 
-    return o->committed >= 0 && at < s->start_count && compare_start(&s->starts[at], o) == 0 &&
-           s->starts[at].error == KAFKA_NONE && o->committed < s->starts[at].offset;
+    return at < s->start_count && compare_start(&s->starts[at], o) == 0 &&
+                   s->starts[at].error == KAFKA_NONE
+               ? s->starts[at].offset
+               : -1;
 }
 
-/* An offset that a seek has set does not follow the log start. This only warns, because an abandoned group looks the same. */
+/* Other commits fall to the reset policy when retention passes them, with or without a failover. Most are of abandoned groups. */
 static void warn_if_passed(struct search *s, const struct group_view_group *g)
 {
     for (int32_t i = 0; g->type != GROUP_SHARE && i < g->offset_count; i++) {
-        if (!is_passed(s, &g->offsets[i])) {
+        const struct group_offset *o = &g->offsets[i];
+
+        if (o->committed < 0 || o->committed >= start_of(s, o) ||
+            bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN)) {
             continue;
         }
         if (s->passed_count++ < WARNINGS_MAX) {
             cli_note(s->cli,
                      "warning: group %.*s is before the log start of %.*s[%d], and could skip "
                      "records. Start it with auto.offset.reset=earliest.",
-                     BYTES_ARG(cli_plain(s->cli->arena, g->name)), BYTES_ARG(g->offsets[i].topic),
-                     g->offsets[i].partition);
+                     BYTES_ARG(cli_plain(s->cli->arena, g->name)), BYTES_ARG(o->topic),
+                     o->partition);
         }
         return;
     }
@@ -150,6 +157,23 @@ static void print_command(struct search *s, struct bytes group, struct bytes top
     }
 }
 
+static bool needs_seek(struct search *s, const struct group_offset *o)
+{
+    if (o->committed < 0 && is_affected(s, o->topic)) {
+        s->is_incomplete |= o->commit_error != KAFKA_NONE;
+        return bytes_equal(o->metadata, FIRST_OFFSET_UNCOMMITTED);
+    }
+    if (!bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN) ||
+        !link_fails_over(s->cli, s->link, o->topic)) {
+        return false;
+    }
+    const int64_t start = start_of(s, o);
+
+    s->is_incomplete |= start < 0;
+    s->has_outdated_seek |= o->committed < start;
+    return o->committed < start;
+}
+
 static void search_group(struct search *s, const struct group_view_group *g)
 {
     char partitions[PARTITIONS_TEXT_BYTES + sizeof(",-2147483648")];
@@ -165,12 +189,9 @@ static void search_group(struct search *s, const struct group_view_group *g)
         const bool ends_topic =
             i + 1 == g->offset_count || group_offset_begins_topic(g->offsets, i + 1);
 
-        if (o->committed < 0 && is_affected(s, o->topic)) {
-            s->is_incomplete |= o->commit_error != KAFKA_NONE;
-            if (bytes_equal(o->metadata, FIRST_OFFSET_UNCOMMITTED)) {
-                len += (size_t)snprintf(partitions + len, sizeof(partitions) - len, ",%d",
-                                        o->partition);
-            }
+        if (needs_seek(s, o)) {
+            len +=
+                (size_t)snprintf(partitions + len, sizeof(partitions) - len, ",%d", o->partition);
         }
         if (len > 0 && (ends_topic || len >= PARTITIONS_TEXT_BYTES)) {
             print_command(s, g->name, o->topic, partitions + 1);
@@ -209,6 +230,12 @@ static int search_groups(struct search *s)
     if (s->command_count > commands_shown_max(c)) {
         (void)fprintf(cli_err(c), "  %d more commands follow when you have run these.\n",
                       s->command_count - commands_shown_max(c));
+    }
+    if (s->has_outdated_seek) {
+        (void)fputs(
+            "  Retention or a trim has passed offsets that were set earlier. Fail over right after "
+            "the commands.\n",
+            cli_err(c));
     }
     if (s->command_count > 0) {
         return end_refusal(s);

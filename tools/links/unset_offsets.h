@@ -11,6 +11,6 @@
 enum link_ending { LINK_FAILOVER, LINK_DELETION };
 
 /* Refuses if a topic that the command affects has such offsets, or if that is unknown. Prints the commands that set them.
- * Warns of offsets that retention has passed since.
+ * Refuses again if retention has passed an offset that those commands set.
  * Does nothing with --force. Returns an exit status. Call it after any prompt, because the link keeps reading groups meanwhile. */
 int link_check_unset_offsets(struct cli *c, enum link_ending ending);

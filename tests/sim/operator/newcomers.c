@@ -68,7 +68,8 @@ struct newcomer newcomer_add(struct estate *e, bool leaves)
     return n;
 }
 
-void newcomer_check(struct estate *e, const struct newcomer *n)
+static struct offset_fetch_response_group_partitions await_offsets(struct estate *e,
+                                                                   const struct newcomer *n)
 {
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
     struct offset_fetch_response_group_partitions all;
@@ -77,13 +78,20 @@ void newcomer_check(struct estate *e, const struct newcomer *n)
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "a group without a commit has lost its offsets");
         estate_sleep(e, 500);
     }
+    return all;
+}
+
+void newcomer_check(struct estate *e, const struct newcomer *n)
+{
+    const struct offset_fetch_response_group_partitions all = await_offsets(e, n);
+
     for (int32_t i = 0; i < all.len; i++) {
         SCENARIO_CHECK(all.at[i].committed_offset >= 0,
                        "a failover leaves a group without a commit to its reset policy");
     }
 }
 
-void newcomer_prepare_failover(struct estate *e, const struct newcomer *n)
+static void follow_advice(struct estate *e)
 {
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
     struct command_result r;
@@ -100,6 +108,18 @@ void newcomer_prepare_failover(struct estate *e, const struct newcomer *n)
             }
         }
         estate_sleep(e, 500);
+    }
+}
+
+void newcomer_prepare_failover(struct estate *e, const struct newcomer *n)
+{
+    follow_advice(e);
+    if (draw_option(e->run, "trim_after_seek", 50)) {
+        const struct trim trim = trim_somewhere(e, e->standby, PLAIN);
+
+        follow_advice(e);
+        SCENARIO_CHECK(await_offsets(e, n).at[trim.partition].committed_offset >= trim.start,
+                       "a failover accepts an offset that a trim has passed");
     }
     newcomer_check(e, n);
 }

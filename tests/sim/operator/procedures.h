@@ -31,8 +31,12 @@ bool run_upgrade(struct estate *e);
 
 /* Enables the backup, and restores it in a spare cluster. It needs the newest feature level. */
 void backup_restore_drill(struct estate *e);
+struct trim {
+    int32_t partition;
+    int64_t start; /* the log start is now at least this */
+};
 /* Trims a random partition of this topic, unless it is compacted. */
-void trim_somewhere(struct estate *e, struct site *s, enum topic topic);
+struct trim trim_somewhere(struct estate *e, struct site *s, enum topic topic);
 /* Writes to a drill's topics, trims them and deletes them, while the applications use the primary. The drill may refuse all that. */
 void drill_misuse(struct estate *e, const struct site *drill);
 /* Runs `weir partition recover` until all partitions of the primary have a leader. */

@@ -4,13 +4,13 @@
  */
 #include "tests/sim/operator/procedures.h"
 
-void trim_somewhere(struct estate *e, struct site *s, enum topic topic)
+struct trim trim_somewhere(struct estate *e, struct site *s, enum topic topic)
 {
     const int32_t partition = estate_below(e, e->partition_count);
     const char *line = estate_text(e, "topic trim %s -p %d", topic_names[topic], partition);
 
     if (topic == COMPACTED) {
-        return;
+        return (struct trim){partition, 0};
     }
     const char *preview = shell_until(
         e, s, estate_text(e, "%s --to +%d --dry-run -o jsonl", line, 1 + estate_below(e, 12)));
@@ -19,6 +19,7 @@ void trim_somewhere(struct estate *e, struct site *s, enum topic topic)
     SCENARIO_CHECK(start >= 0, "the dry run names no offset: %s", preview);
     model_trim(e, s, topic, partition, start);
     shell_step(e, s, estate_text(e, "%s --to %" PRId64 " --yes", line, start));
+    return (struct trim){partition, start};
 }
 
 bool run_trim(struct estate *e)

@@ -122,7 +122,8 @@ static bool is_too_large(const struct commit *c, struct bytes metadata)
 {
     size_t max = (size_t)MAX(c->metadata_max, 0);
 
-    return metadata.len > max && utf16_units(metadata) > max && !marks_first_offset(metadata);
+    return metadata.len > max && utf16_units(metadata) > max && !marks_first_offset(metadata) &&
+           !bytes_equal(metadata, FIRST_OFFSET_CHOSEN);
 }
 
 /* Calls fn for each partition that exists, until one is in error. */
@@ -289,6 +290,14 @@ static bool skips_copy(struct commit *c, int32_t topic, int32_t at, struct bytes
            groups_stamp_ms(c->g) - COPY_REFRESH_MS < old->stamp_ms;
 }
 
+static bool is_stale_mark(const struct commit *c, const struct image_topic *t,
+                          struct bytes metadata)
+{
+    return marks_first_offset(metadata) ||
+           (bytes_equal(metadata, FIRST_OFFSET_CHOSEN) &&
+            mirror_is_writable(image_mirror(groups_image(c->g), t->id)));
+}
+
 static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
 {
     const struct offset_commit_request_partition *in = &c->in->topics.at[topic].partitions.at[at];
@@ -310,7 +319,7 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
         c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
         return KAFKA_NONE;
     }
-    if (!value.weir_copied && marks_first_offset(value.metadata)) {
+    if (!value.weir_copied && is_stale_mark(c, t, value.metadata)) {
         value.metadata = BYTES(""); /* some clients repeat the metadata that they have fetched */
     }
     if (value.weir_copied && skips_copy(c, topic, at, value.metadata)) {

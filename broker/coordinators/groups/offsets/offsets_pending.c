@@ -179,7 +179,7 @@ enum err pending_end(struct groups *g, int64_t producer_id, bool commit)
 
         drop_older(g, &o->key, o->number);
         e = offsets_apply(g, &o->key, &o->value, o->stamp_ms);
-        offsets_rewind_note(g, o->key.topic, o->key.partition, o->value.weir_partition_epoch);
+        offsets_rewind_note(g, &o->key, &o->value);
         drop(g, o);
     }
     free_transaction(g, t);

@@ -51,8 +51,15 @@ static enum offset_check check_of(const struct groups *g, const struct image_top
             return OFFSET_CHECK_START;
         }
     }
-    return offsets_mark(o).epoch < forced_term_of(t, o->partition) ? OFFSET_CHECK_RECOVERY
-                                                                   : OFFSET_CHECK_NONE;
+    if (offsets_mark(o).epoch < forced_term_of(t, o->partition)) {
+        return OFFSET_CHECK_RECOVERY;
+    }
+    const bool is_chosen = !o->is_copied && o->partition < t->partition_count &&
+                           bytes_equal(offsets_metadata(o), FIRST_OFFSET_CHOSEN);
+
+    return is_chosen && mirror_is_writable(image_mirror(groups_image(g), t->id))
+               ? OFFSET_CHECK_START
+               : OFFSET_CHECK_NONE;
 }
 
 bool offsets_is_unchecked(const struct groups *g, const struct image_topic *t,
@@ -89,11 +96,14 @@ void offsets_mark_late_commit(struct groups *g, const struct offset_commit_key *
     }
 }
 
-void offsets_rewind_note(struct groups *g, struct bytes topic, int32_t partition, int32_t epoch)
+void offsets_rewind_note(struct groups *g, const struct offset_commit_key *key,
+                         const struct offset_commit_value *value)
 {
     g->needs_rewind |=
         g->base.state == COORDINATOR_ACTIVE &&
-        epoch < forced_term_of(image_topic_by_name(groups_image(g), topic), partition);
+        (bytes_equal(value->metadata, FIRST_OFFSET_CHOSEN) ||
+         value->weir_partition_epoch <
+             forced_term_of(image_topic_by_name(groups_image(g), key->topic), key->partition));
 }
 
 bool offsets_need_rewind(const struct groups *g)
@@ -194,12 +204,12 @@ bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t 
     /* A first offset may be above the log start, if the mirror has not followed a trim yet. */
     const bool stays =
         is_first ? o->offset > end && offsets_mark(o).epoch >= u->forced_term : !is_lost;
+    const bool keeps_metadata = !is_first && o->metadata_len > 0 &&
+                                (!is_lost || bytes_equal(offsets_metadata(o), FIRST_OFFSET_CHOSEN));
     const struct offset_commit_value value = {
         .offset = stays ? o->offset : end,
         .leader_epoch = OFFSET_NO_EPOCH,
-        .metadata = is_first || is_lost || o->metadata_len == 0
-                        ? BYTES("")
-                        : arena_copy(&g->base.scratch, offsets_metadata(o)),
+        .metadata = keeps_metadata ? arena_copy(&g->base.scratch, offsets_metadata(o)) : BYTES(""),
         .commit_timestamp = groups_wall_ms(g),
         .expire_timestamp = OFFSET_NO_EXPIRY,
         .topic_id = t->id,

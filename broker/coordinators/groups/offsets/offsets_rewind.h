@@ -16,6 +16,9 @@
 
 #include "broker/coordinators/groups/groups.h"
 
+struct offset_commit_key;
+struct offset_commit_value;
+
 enum offset_check {
     OFFSET_CHECK_NONE,
     OFFSET_CHECK_RECOVERY, /* needs the end of its last_epoch */
@@ -32,8 +35,9 @@ struct unchecked_offset {
     int32_t last_epoch;  /* records of later leader epochs were written after the commit */
 };
 
-/* Call when a transaction commits an offset with this weir_partition_epoch. May be called inside an operation. */
-void offsets_rewind_note(struct groups *g, struct bytes topic, int32_t partition, int32_t epoch);
+/* Call when a transaction commits an offset. May be called inside an operation. */
+void offsets_rewind_note(struct groups *g, const struct offset_commit_key *key,
+                         const struct offset_commit_value *value);
 /* Returns true if an offset may have become unchecked since the last offsets_list_unchecked(). */
 bool offsets_need_rewind(const struct groups *g);
 /* Lists up to `max` unchecked offsets after the first `skip`, and returns their number. The names are copied into the arena. */
