@@ -81,13 +81,18 @@ def create_on(node, path, topic, *mibs):
 
 
 def leave_free(node, path, mib):
-    """Fills the disk more than once if needed, because the node frees journal files and its reserve at times of its own."""
+    """The node frees space by itself: an idle segment's preallocation, which this waits for, and journal files, which it fills again."""
+    def has_no_preallocation():
+        return sum(file.stat().st_size for file in Path(path, "topics").rglob("*.log")) < disks(node)[path]["bytes"] + MIB
+
     def fill():
         with contextlib.suppress(OSError):
             for _ in range(shutil.disk_usage(path).free // MIB - mib):
                 os.write(ballast.fileno(), bytes(MIB))
         return mib == 0 or disks(node)[path]["free_bytes"] <= (mib + 1) * MIB
 
+    if mib > 0:
+        until(has_no_preallocation)
     with tempfile.NamedTemporaryFile(dir=Path(path).parent, delete=False) as ballast:
         until(fill, f"{mib} MiB of free space")
     return ballast.name
