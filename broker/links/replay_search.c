@@ -183,6 +183,7 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             return false;
         }
         if (s->target == SEARCH_SKIPS && !mirror_is_writable(mirror) &&
+            !image_allows(s->task.core->image, FEATURE_LEVEL_5) &&
             bytes_equal(p->metadata, FIRST_OFFSET_CHOSEN)) {
             struct map_link *start = map_find(&s->starts, current_hash(s), is_current, s);
 

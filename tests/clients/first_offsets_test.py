@@ -7,6 +7,7 @@ import contextlib
 import os
 import re
 import sys
+import tempfile
 import time
 
 from ask import Client, Refused, api
@@ -48,11 +49,13 @@ def a_failover_follows_the_log_start():
             link(west, east, "--skip", "settings", *options)
             until(lambda: skip_nothing(west))
             east.kill9()
+            with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
+                weir(west.at, "group", "seek", "copy", "--to-group", "modern", "--yes", folder=folder)
             weir(west.at, "topic", "alter", "orders", "-c", "retention.bytes=0")
             until(lambda: not values(west.at, "orders"))
             restart(west)
             weir(west.at, *FAILOVER)
-            assert offsets(west, "modern") == {0: 1, 1: 1, 2: 0}
+            assert offsets(west, "modern") == offsets(west, "copy") == {0: 1, 1: 1, 2: 0}
             assert not any(p["metadata"] for p in fetch_offsets(west, "modern")[0]["partitions"])
 
 

@@ -250,13 +250,24 @@ def a_failover_is_refused_if_retention_has_passed_a_seek():
         assert positions(west) == [(1, 0), (1, 0)]
 
 
+def a_seek_to_another_group_is_protected_too():
+    with standby() as (east, west):
+        for arguments in ("plain", "--topic", "orders", "--to", "start"), ("modern", "--to-group", "plain"):
+            weir(west.at, "group", "seek", *arguments, "--yes", folder=west.folder)
+        trim(east, west)
+        follow(west, refusal(west, *FAILOVER))
+        weir(west.at, *FAILOVER)
+        assert positions(west) == [(1, 0), (1, 0)]
+
+
 def a_seek_follows_the_log_start_after_the_upgrade():
     with standby("offset.metadata.max.bytes=1") as (east, west):
         follow(west, refusal(west, *FAILOVER))
         weir(west.at, "group", "seek", "modern", "-p", "1", "--to", "end", "--yes", folder=west.folder)
         trim(east, west)
         finish_upgrade(west)
-        retry(west.at, *FAILOVER)
+        retry(west.at, *DELETE, "--failover", "--dry-run")
+        retry(west.at, *DELETE, "--failover")
         until(lambda: positions(west) == [(1, 0), (1, 1)])
         with Client(west.brokers[0].at) as client:
             client.call("offset_commit", 8, group_id="modern", generation_id_or_member_epoch=-1, member_id="", topics=[
@@ -365,6 +376,7 @@ if LAST:
     tests.test(a_dry_run_says_what_it_cannot_check)
     tests.test(abandoned_groups_do_not_stop_a_failover)
     tests.test(a_failover_is_refused_if_retention_has_passed_a_seek)
+    tests.test(a_seek_to_another_group_is_protected_too)
     tests.test(a_seek_follows_the_log_start_after_the_upgrade)
     tests.test(finishing_the_upgrade_ends_the_refusal)
     tests.test(the_console_refuses_in_place_of_an_old_controller)

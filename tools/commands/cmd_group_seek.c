@@ -234,9 +234,12 @@ static int add_copies(struct seek *s, const struct group_view_group *original)
         if (add_move(s, o->topic, o->partition, o->leader) != OK) {
             return no_memory(s);
         }
-        s->plan.moves[s->plan.count - 1].to = o->committed;
-        s->plan.moves[s->plan.count - 1].to_metadata =
-            o->metadata.at == NULL ? BYTES("") : o->metadata;
+        struct group_move *m = &s->plan.moves[s->plan.count - 1];
+
+        m->to = o->committed;
+        if (o->metadata.len > 0) {
+            m->to_metadata = marks_first_offset(o->metadata) ? FIRST_OFFSET_CHOSEN : o->metadata;
+        }
     }
     return s->plan.count > 0 ? CLI_OK
                              : cli_fail(s->cli, CLI_NOT_FOUND,

@@ -163,7 +163,7 @@ static bool needs_seek(struct search *s, const struct group_offset *o)
         s->is_incomplete |= o->commit_error != KAFKA_NONE;
         return bytes_equal(o->metadata, FIRST_OFFSET_UNCOMMITTED);
     }
-    if (!bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN) ||
+    if (s->is_upgraded || !bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN) ||
         !link_fails_over(s->cli, s->link, o->topic)) {
         return false;
     }
