@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ask import Client, patiently
 from batch import batch, record
-from health import finding, is_healthy
+from health import finding, findings, is_healthy
 from id_floods import PARTITIONS, produce_everywhere
 from memory_flood import MIB, flood_tests, join
 from metrics import numbers
@@ -52,11 +52,21 @@ def check_heavy_traffic(node):
             for _ in range(3):
                 client.fetch("wide", partition, patiently(client.produce, "wide", partition, data)["base_offset"])
 
+    def burst():
+        with ThreadPoolExecutor(24) as pool:
+            list(pool.map(produce, range(24)))
+
+    def is_reported():
+        """The finding lasts only five seconds after a burst, which a busy machine can miss."""
+        if any(one["check"] == "memory" and "does not fit" in one["what"] for one in findings(node.at)):
+            return True
+        burst()
+        return False
+
     data = batch(records=record(value=bytes(900_000)))
-    with ThreadPoolExecutor(24) as pool:
-        list(pool.map(produce, range(24)))
+    burst()
     assert numbers(node)["weir_memory_used_bytes", 'kind="offsets"'] < 90 * MIB
-    finding(node.at, "memory", "does not fit")
+    until(is_reported, "health reports the unloaded coordinators")
     until(lambda: all_groups_are_loaded(node), "the groups are loaded again")
 
 
