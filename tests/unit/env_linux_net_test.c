@@ -154,6 +154,8 @@ TEST(a_listener_at_all_addresses_leaves_out_what_another_one_has)
         return;
     }
     CHECK_OK(env_linux_new(&e));
+    CHECK_OK(env_listen(e, &all, &one, &at.port)); /* finds a port that is free in both families */
+    env_close_socket(e, one);
     CHECK_OK(env_listen(e, &at, &one, &all.port));
     CHECK_OK(env_listen(e, &all, &rest, &port));
     CHECK_EQ(port, all.port);
