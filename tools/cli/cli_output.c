@@ -312,8 +312,9 @@ struct bytes cli_quoted(struct arena *arena, struct bytes text)
     out[end++] = '\'';
     for (size_t i = 0; i < text.len; i++) {
         if (text.at[i] == '\'') {
-            memcpy(out + end, "'\\'", 3);
-            end += 3;
+            out[end++] = '\'';
+            out[end++] = '\\';
+            out[end++] = '\'';
         }
         out[end++] = text.at[i];
     }
