@@ -12,7 +12,7 @@
 #define FIRST_OFFSET_UNCOMMITTED BYTES("weir-link:uncommitted")
 /* The source has a commit, which waits for its output. */
 #define FIRST_OFFSET_WAITING BYTES("weir-link:waiting")
-/* `weir group seek` has replaced one of those. It is a client's commit, but it still moves up to the log start when the topic becomes
+/* A seek has replaced one of those. It is a client's commit, but it still moves up to the log start when the topic becomes
  * writable. Version 0.2.0 does not move it, so below feature level 5 a failover is refused if retention has passed it. */
 #define FIRST_OFFSET_CHOSEN BYTES("weir-link:chosen")
 

@@ -170,6 +170,16 @@ static void describe_mirrors(const struct description *d)
     }
 }
 
+/* A link that has stored neither notes nor a checkpoint gets a note that says so. */
+static bool has_stored_notes(const struct description *d)
+{
+    const struct describe_links_request *in = d->rq->in;
+
+    return d->link->failover_notes.len > FAILOVER_NOTES_HEAD.len ||
+           (in->include_status && d->link->failover_notes.len == 0 && !d->link->ended &&
+            image_link_checkpoint(checkpoint_image(d), d->link->link_id) == NULL);
+}
+
 /* A failover needs them even if the link's broker is down. */
 static void describe_stored_notes(const struct description *d)
 {
@@ -188,7 +198,7 @@ static void describe_steps(const struct description *d)
     const struct link_status_response *task = d->status.task;
     const bool shows_notes = access_whole_cluster(d->rq, ACL_ALTER);
 
-    if (task == NULL && shows_notes && d->link->failover_notes.len > FAILOVER_NOTES_HEAD.len &&
+    if (task == NULL && shows_notes && has_stored_notes(d) &&
         !link_skips_step(d->link, &link_sync_offsets)) {
         describe_stored_notes(d);
         return;

@@ -14,6 +14,7 @@
 #include "broker/links/link_steps.h"
 #include "broker/links/replay_search.h"
 #include "broker/links/status_query.h"
+#include "broker/links/upgrade_check.h"
 #include "broker/metadata/schema_records.h"
 #include "broker/outbound/outbound_settings.h"
 #include "broker/queues/limits/queue_survey.h"
@@ -40,6 +41,7 @@ struct checkpoint_wait {
     struct queue_survey survey;
     struct bytes surveyed_topic;
     struct replay_search replays; /* replaces the survey at lower feature levels */
+    struct upgrade_check upgrade;
 };
 
 struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url)
@@ -236,14 +238,11 @@ static const char *other_way(const struct link_change *c)
                  "; then start the consumers with auto.offset.reset=earliest.";
 }
 
-static void refuse_replay(struct checkpoint_wait *w)
+static void refuse_for(struct link_change *c, const struct task *failed)
 {
-    struct link_change *c = w->change;
-
     link_change_refuse(c, KAFKA_POLICY_VIOLATION,
-                       arena_format(c->rq->arena, "Nothing was changed. %s%s",
-                                    w->replays.task.failure,
-                                    c->searches_skips ? other_way(c) : ""));
+                       arena_format(c->rq->arena, "Nothing was changed. %s%s", failed->failure,
+                                    c->searches_skips || c->checks_upgrade ? other_way(c) : ""));
     if (c->result_count != NULL) {
         *c->result_count = 0;
     }
@@ -257,7 +256,7 @@ static void survey_again(struct checkpoint_wait *w)
         return;
     }
     if (task_failure(&w->replays.task) != NULL) {
-        refuse_replay(w);
+        refuse_for(w->change, &w->replays.task);
         return;
     }
     link_change_refuse(
@@ -311,9 +310,9 @@ static void replays_searched(struct task *t)
         submit(w->change);
     } else if (w->change->promoted.len > 0) {
         log_warn("a promotion waits", "reason=\"%s\"", t->failure); /* an older task hides it */
-        refuse_replay(w);
+        refuse_for(w->change, t);
     } else if (w->change->fails_over != NULL && w->replays.found.len > 0) {
-        refuse_replay(w); /* no coordinator moves these offsets before the failover */
+        refuse_for(w->change, t); /* no coordinator moves these offsets before the failover */
     } else {
         survey_again(w);
     }
@@ -336,19 +335,37 @@ static void start_survey(struct task *t)
     queue_survey_start(&w->survey, surveyed);
 }
 
+static void upgrade_checked(struct task *t)
+{
+    struct link_change *c = CONTAINER_OF(t, struct checkpoint_wait, upgrade.task)->change;
+
+    if (task_failure(t) != NULL) {
+        refuse_for(c, t);
+        return;
+    }
+    c->has_checked_upgrade = true;
+    submit(c);
+}
+
+static void check_upgrade(struct checkpoint_wait *w)
+{
+    upgrade_check_start(&w->upgrade, w->task.core, w->change->link_id, upgrade_checked);
+}
+
 static void end_wait(struct request *rq)
 {
     struct checkpoint_wait *w = rq->handler_state;
 
     task_deinit(&w->task);
     task_deinit(&w->survey.task);
+    task_deinit(&w->upgrade.task);
     replay_search_end(&w->replays);
 }
 
 static void await_checkpoint(struct link_change *c)
 {
     if (c->wait != NULL) {
-        (c->needs_survey ? survey_again : ask_again)(c->wait);
+        (c->checks_upgrade ? check_upgrade : c->needs_survey ? survey_again : ask_again)(c->wait);
         return;
     }
     c->wait = ARENA_NEW(c->rq->arena, struct checkpoint_wait);
@@ -362,7 +379,18 @@ static void await_checkpoint(struct link_change *c)
     task_init(&c->wait->task, c->rq->core, link_arena_bytes_max(c->rq->core));
     task_set_timeout(&c->wait->task, APPLY_WAIT_US);
     task_init(&c->wait->survey.task, c->rq->core, QUEUE_SURVEY_BYTES_MAX);
-    (c->needs_survey ? start_survey : ask_task)(&c->wait->task);
+    if (c->checks_upgrade) {
+        check_upgrade(c->wait);
+    } else {
+        (c->needs_survey ? start_survey : ask_task)(&c->wait->task);
+    }
+}
+
+static bool awaits_upgrade_check(struct link_change *c, const struct link_record *link)
+{
+    c->checks_upgrade = !c->has_checked_upgrade && !link_skips_step(link, &link_sync_offsets);
+    c->is_waiting = c->checks_upgrade;
+    return c->is_waiting;
 }
 
 /* Returns true if decide() must wait for a search. A link with a checkpoint or stored notes has read the groups at a higher level. */
@@ -429,7 +457,7 @@ bool link_change_is_applied(const struct metadata *m, struct link_change *c,
     c->link_id = link->link_id;
     if (!image_allows(metadata_draft(m), FEATURE_LEVEL_5) &&
         link_count_read_only(metadata_draft(m), link) > 0 &&
-        awaits_skip_search(metadata_draft(m), c, link)) {
+        (awaits_upgrade_check(c, link) || awaits_skip_search(metadata_draft(m), c, link))) {
         return false;
     }
     c->is_waiting = head != NULL ? head->revision != c->applied_revision
@@ -467,7 +495,7 @@ static void decided(struct metadata_change *change)
 
 static void submit(struct link_change *c)
 {
-    c->is_waiting = c->needs_survey = c->searches_skips = false;
+    c->is_waiting = c->needs_survey = c->searches_skips = c->checks_upgrade = false;
     c->change = (struct metadata_change){.decide = decide, .done = decided, .confirms = true};
     audit_change_submit(c->rq, &c->change);
 }

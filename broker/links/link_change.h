@@ -31,6 +31,7 @@ struct link_change {
     int64_t applied_revision;
     bool has_asked, lacks_topics; /* the task has said whether it knows what all groups read */
     bool has_given_up, needs_survey;
+    bool checks_upgrade, has_checked_upgrade; /* see upgrade_check.h */
     bool searches_skips,
         has_no_skips;           /* the survey is a search with SEARCH_SKIPS; it has found none */
     struct uuid_array promoted; /* the topics that this change would promote, sorted */

@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import re
+import signal
 import subprocess
 
 from acl_cluster import AUTHORIZER
@@ -11,15 +12,16 @@ from ask import Client
 from cli import PARTLY, REFUSED, retry, rows, weir
 from cluster import Cluster
 from controllers_test import SeparateRoles
-from failover_checks_test import FAILOVER, await_round, leave_uncommitted, link, offsets
+from failover_checks_test import FAILOVER, ask, await_round, leave_uncommitted, link, offsets
 from first_offsets_test import DELETE
 from http_api import Api
-from links import SMALL, small_node, values
+from links import SMALL, mirror, small_node, values
 from node import CLI, WAIT_S, WEIR, Tests, free_port, until
 from releases import LAST, LAST_LEVEL
 from standby_test import PROMOTE, notes
 
 FROM_START, DELETED = [(1, 0), (0, 0)], [(1, None), (None, None)]
+HOLD = f"weir.feature.level.max={LAST_LEVEL}"
 AUTHORIZED = AUTHORIZER, "allow.everyone.if.no.acl.found=true"
 
 
@@ -29,12 +31,17 @@ def positions(west):
     return [(group.get(0), group.get(1)) for group in found]
 
 
+def await_groups(west):
+    until(lambda: "cannot tell" not in notes(west), "the link's first copy of the groups")
+
+
 @contextlib.contextmanager
 def standby(*settings):
-    with small_node() as east, SeparateRoles(1, 1, "number").set(*SMALL, *settings, f"weir.feature.level.max={LAST_LEVEL}") as west:
+    with small_node() as east, SeparateRoles(1, 1, "number").set(*SMALL, *settings, HOLD) as west:
         leave_uncommitted(east)
         link(west, east)
         until(lambda: (found := positions(west))[0][0] == 1 and None not in found[0] + found[1], "the first offsets")
+        await_groups(west)
         yield east, west
 
 
@@ -239,9 +246,8 @@ def a_failover_is_refused_if_retention_has_passed_a_seek():
         follow(west, said + said)
         weir(west.at, *FAILOVER, "--dry-run")
         trim(east, west)
-        install(west, LAST, *west.brokers)
         assert "seek modern --topic orders -p 0 --to start" in refusal_by_controller(west, *FAILOVER)
-        install(west, LAST, *west.controllers)
+        install(west, LAST, *west.brokers, *west.controllers)
         for command in (FAILOVER, (*DELETE, "--failover")):
             said = refusal(west, *command)
             assert "set earlier" in said and len(commands(said)) == 1, said
@@ -269,9 +275,7 @@ def a_seek_follows_the_log_start_after_the_upgrade():
         retry(west.at, *DELETE, "--failover", "--dry-run")
         retry(west.at, *DELETE, "--failover")
         until(lambda: positions(west) == [(1, 0), (1, 1)])
-        with Client(west.brokers[0].at) as client:
-            client.call("offset_commit", 8, group_id="modern", generation_id_or_member_epoch=-1, member_id="", topics=[
-                {"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 0, "committed_metadata": "weir-link:chosen"}]}])
+        commit(west, "modern", "weir-link:chosen")
         assert positions(west)[1] == (0, 1)
 
 
@@ -287,11 +291,12 @@ def finishing_the_upgrade_ends_the_refusal():
 
 def the_console_refuses_in_place_of_an_old_controller():
     with standby() as (east, west):
-        east.kill9()
         api = Api(free_port())
         west.brokers[0].set(f"weir.http.listener=127.0.0.1:{api.port}")
         install(west, LAST, *west.controllers)
         install(west, WEIR, *west.brokers)
+        await_groups(west)
+        east.kill9()
         status, said = api.ask("POST", "/links/dr/failover")
         assert status == 409 and "could skip records" in str(said) and "weir group seek" in str(said), said
         follow(west, said["error"], WEIR_BOOTSTRAP=east.at, STANDBY=west.at)
@@ -301,8 +306,7 @@ def the_console_refuses_in_place_of_an_old_controller():
 def what_the_user_cannot_see_needs_a_new_controller():
     for acl, hidden in ((("--group", "modern"), "group modern"), (("--topic", "orders"), "every topic"),
                         (("--topic", "or", "--prefixed"), "every topic")):
-        with standby(*AUTHORIZED) as (east, west):
-            east.kill9()
+        with standby(*AUTHORIZED) as (_, west):
             follow(west, refusal(west, *FAILOVER))
             install(west, LAST, *west.controllers)
             weir(west.at, "acl", "add", "alice", *acl, "--operation", "read")
@@ -316,7 +320,6 @@ def what_the_user_cannot_see_needs_a_new_controller():
 def a_failover_is_refused_until_the_offsets_are_set():
     with standby() as (east, west):
         east.kill9()
-        install(west, LAST, *west.brokers)
         assert "could skip records" in refusal_by_controller(west, *DELETE, "--failover")
         for _ in "classic", "modern":
             advice = re.search(r"`weir (group seek .*?)`", refusal_by_controller(west, *FAILOVER))[1]
@@ -330,7 +333,6 @@ def a_failover_checks_only_the_topics_that_it_changes():
     with standby() as (east, west):
         await_round(east, west, "unread")
         east.kill9()
-        install(west, LAST, *west.brokers)
         weir(west.at, *FAILOVER, "unread-1")
         for refuse in refusal, refusal_by_controller:
             assert "could skip records" in refuse(west, *FAILOVER, "unread-2", "orders")
@@ -348,6 +350,93 @@ def a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover():
         install(west, WEIR, *west.brokers)
         retry(west.at, *DELETE)
         assert positions(west) == FROM_START
+
+
+def assert_all_refuse(west, reason):
+    for command in (FAILOVER, (*FAILOVER, "orders"), (*DELETE, "--failover")):
+        for said in refusal(west, *command, "--dry-run"), refusal(west, *command), refusal_by_controller(west, *command):
+            assert reason in said and "--force" in said, said
+
+
+def an_old_broker_stops_a_failover():
+    with standby() as (east, west):
+        follow(west, refusal(west, *FAILOVER))
+        install(west, LAST, *west.brokers)
+        subscribe(east, "orders", "unmarked")
+        assert_all_refuse(west, f"Broker {west.brokers[0].number} still runs version 0.2.0")
+        install(west, WEIR, *west.brokers)
+        follow(west, refusal(west, *FAILOVER))
+        weir(west.at, *FAILOVER)
+        assert offsets(west.brokers[0], "unmarked") == {0: 0, 1: 0, 2: 0}
+
+
+def a_broker_that_does_not_respond_may_be_old():
+    with small_node() as east, SeparateRoles(1, 2, "number").set(*SMALL, HOLD, "broker.session.timeout.ms=60000") as west:
+        retry(east.at, "topic", "create", "orders")
+        link(west, east)
+        until(lambda: mirror(west.at, "dr", "orders"))
+        running, frozen = west.brokers
+        frozen.process.send_signal(signal.SIGSTOP)
+        try:
+            assert f"Broker {frozen.number} does not report" in ask(running)["error_message"]
+        finally:
+            frozen.process.send_signal(signal.SIGCONT)
+        retry(west.at, *FAILOVER)
+
+
+def upgrading_the_broker_is_too_late_without_the_source():
+    with standby() as (east, west):
+        follow(west, refusal(west, *FAILOVER))
+        install(west, LAST, *west.brokers)
+        east.kill9()
+        install(west, WEIR, *west.brokers)
+        assert_all_refuse(west, "has not read them since")
+        weir(west.at, *FAILOVER, "--force")
+
+
+def a_copy_of_the_old_version_needs_offsets_in_all_partitions():
+    with small_node() as east, Cluster(LAST).set(*SMALL, HOLD) as west:
+        leave_uncommitted(east)
+        weir(east.at, "group", "seek", "passed", "--topic", "orders", "--to", "start", "--yes", folder=west.folder)
+        link(west, east)
+        until(lambda: len(rows(west.at, "group", "list")) == 2)
+        trim(east, west)
+        for member in west.members:
+            member.stop()
+            member.binary = WEIR
+            del member.settings["weir.feature.level.max"]
+        west.start()
+        until(lambda: len(commands(refusal(west, *FAILOVER))) == 2)
+        follow(west, refusal(west, *DELETE, "--failover"))
+        retry(west.at, *FAILOVER)
+        for group in "classic", "passed":
+            assert values(west.at, "orders", "--group", group, "--from", "end") == ["unread"]
+
+
+def commit(west, group, metadata):
+    with Client(west.brokers[0].at) as client:
+        client.call("offset_commit", 8, group_id=group, generation_id_or_member_epoch=-1, member_id="", topics=[
+            {"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 0, "committed_metadata": metadata}]}])
+
+
+def a_seek_by_another_tool_is_protected_too():
+    with standby() as (east, west):
+        for _ in range(2):
+            commit(west, "modern", "")
+        trim(east, west)
+        follow(west, refusal(west, *FAILOVER))
+        weir(west.at, *FAILOVER)
+        assert positions(west) == [(1, 0), (1, 0)]
+
+
+def a_copy_with_metadata_waits_for_the_failover():
+    with standby() as (_, west):
+        commit(west, "application", "state")
+        copy = "group", "seek", "modern", "--to-group", "application", "--yes"
+        assert "after the failover" in weir(west.at, *copy, folder=west.folder, expect=REFUSED)[1]
+        weir(west.at, *FAILOVER, "--force")
+        until(lambda: positions(west) == FROM_START)
+        weir(west.at, *copy, folder=west.folder)
 
 
 def the_retention_of_one_older_source_broker_is_not_copied():
@@ -384,6 +473,12 @@ if LAST:
     tests.test(a_failover_is_refused_until_the_offsets_are_set)
     tests.test(a_failover_checks_only_the_topics_that_it_changes)
     tests.test(a_deletion_waits_until_a_new_coordinator_has_seen_a_forced_failover)
+    tests.test(an_old_broker_stops_a_failover)
+    tests.test(a_broker_that_does_not_respond_may_be_old)
+    tests.test(upgrading_the_broker_is_too_late_without_the_source)
+    tests.test(a_copy_of_the_old_version_needs_offsets_in_all_partitions)
+    tests.test(a_seek_by_another_tool_is_protected_too)
+    tests.test(a_copy_with_metadata_waits_for_the_failover)
 else:
     tests.skip("the last release", "it was not built")
 tests.end()

@@ -237,8 +237,17 @@ static int add_copies(struct seek *s, const struct group_view_group *original)
         struct group_move *m = &s->plan.moves[s->plan.count - 1];
 
         m->to = o->committed;
-        if (o->metadata.len > 0) {
-            m->to_metadata = marks_first_offset(o->metadata) ? FIRST_OFFSET_CHOSEN : o->metadata;
+        if (marks_first_offset(o->metadata) || bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN)) {
+            m->to_metadata = FIRST_OFFSET_CHOSEN;
+        } else if (m->to_metadata.len == 0) {
+            m->to_metadata = o->metadata;
+        } else if (o->metadata.len > 0) {
+            return cli_fail(
+                s->cli, CLI_REFUSED,
+                "the offset in %.*s[%d] has metadata, which would replace a link's mark, so "
+                "the group could skip records after a failover\n  copy it after the failover, or "
+                "use --to",
+                BYTES_ARG(o->topic), o->partition);
         }
     }
     return s->plan.count > 0 ? CLI_OK

@@ -7,9 +7,11 @@
 #include "base/array.h"
 #include "base/sort.h"
 #include "protocol/first_offsets.h"
+#include "protocol/link_notes.h"
 #include "tools/admin/acls.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
+#include "tools/links/old_nodes.h"
 #include "tools/links/seek_advice.h"
 
 enum { COMMANDS_SHOWN_MAX = 1000, EMBEDDED_COMMANDS_SHOWN_MAX = 10, PARTITIONS_TEXT_BYTES = 400 };
@@ -20,6 +22,8 @@ struct search {
     struct cli *cli;
     enum link_ending ending;
     bool is_upgraded;
+    bool is_unread;   /* the upgrade is finished, but only version 0.2.0 may have read the groups */
+    bool moves_marks; /* the coordinators will replace the first offsets of -1 */
     const struct describe_links_response_link *link;
     struct cluster_offset *starts; /* of the partitions that fail over, in order */
     int32_t start_count, command_count, passed_count;
@@ -150,21 +154,25 @@ static void print_command(struct search *s, struct bytes group, struct bytes top
     if (s->command_count == 0) {
         cli_note(c,
                  "nothing was changed. Groups without a commit could skip records, because the "
-                 "link last read them during an upgrade. Set their offsets on this cluster first:");
+                 "link last read them before the end of an upgrade. Set their offsets on this "
+                 "cluster first:");
     }
     if (s->command_count++ < commands_shown_max(c)) {
         link_print_seek(c, group, topic, partitions);
     }
 }
 
-static bool needs_seek(struct search *s, const struct group_offset *o)
+static bool needs_seek(struct search *s, const struct group_offset *o, bool needs_all)
 {
     if (o->committed < 0 && is_affected(s, o->topic)) {
         s->is_incomplete |= o->commit_error != KAFKA_NONE;
-        return bytes_equal(o->metadata, FIRST_OFFSET_UNCOMMITTED);
+        return bytes_equal(o->metadata, FIRST_OFFSET_UNCOMMITTED) ? !s->moves_marks : needs_all;
     }
-    if (s->is_upgraded || !bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN) ||
-        !link_fails_over(s->cli, s->link, o->topic)) {
+    const bool must_exist = bytes_equal(o->metadata, FIRST_OFFSET_CHOSEN)
+                                ? !s->is_upgraded
+                                : needs_all && !marks_first_offset(o->metadata);
+
+    if (!must_exist || !link_fails_over(s->cli, s->link, o->topic)) {
         return false;
     }
     const int64_t start = start_of(s, o);
@@ -174,28 +182,38 @@ static bool needs_seek(struct search *s, const struct group_offset *o)
     return o->committed < start;
 }
 
-static void search_group(struct search *s, const struct group_view_group *g)
+/* Takes the group's offsets in one topic, in order. */
+static void search_topic(struct search *s, const struct group_view_group *g,
+                         const struct group_offset *o, const struct group_offset *end)
 {
+    const struct describe_links_response_mirror *m = link_find_mirror(s->link, o->topic);
+    const bool needs_all =
+        s->is_unread && g->type != GROUP_SHARE && link_fails_over(s->cli, s->link, o->topic);
     char partitions[PARTITIONS_TEXT_BYTES + sizeof(",-2147483648")];
     size_t len = 0;
 
+    for (int32_t i = 0; m != NULL && i < m->partitions.len; i++) {
+        if (o < end && o->partition == i ? needs_seek(s, o++, needs_all) : needs_all) {
+            len += (size_t)snprintf(partitions + len, sizeof(partitions) - len, ",%d", i);
+        }
+        if (len > 0 && (i + 1 == m->partitions.len || len >= PARTITIONS_TEXT_BYTES)) {
+            print_command(s, g->name, m->name, partitions + 1);
+            len = 0;
+        }
+    }
+}
+
+static void search_group(struct search *s, const struct group_view_group *g)
+{
     if (client_is_denial(g->error)) {
         s->hidden = arena_format(s->cli->arena, "group %.*s", BYTES_ARG(g->name));
     } else if (g->error != KAFKA_NONE && g->error != KAFKA_GROUP_ID_NOT_FOUND) {
         s->is_incomplete = true;
     }
-    for (int32_t i = 0; i < g->offset_count; i++) {
-        const struct group_offset *o = &g->offsets[i];
-        const bool ends_topic =
-            i + 1 == g->offset_count || group_offset_begins_topic(g->offsets, i + 1);
-
-        if (needs_seek(s, o)) {
-            len +=
-                (size_t)snprintf(partitions + len, sizeof(partitions) - len, ",%d", o->partition);
-        }
-        if (len > 0 && (ends_topic || len >= PARTITIONS_TEXT_BYTES)) {
-            print_command(s, g->name, o->topic, partitions + 1);
-            len = 0;
+    for (int32_t first = 0, end = 1; end <= g->offset_count; end++) {
+        if (end == g->offset_count || group_offset_begins_topic(g->offsets, end)) {
+            search_topic(s, g, g->offsets + first, g->offsets + end);
+            first = end;
         }
     }
 }
@@ -220,7 +238,7 @@ static int search_groups(struct search *s)
     if (exit == CLI_INTERRUPTED) {
         return exit;
     }
-    if (exit == CLI_OK) {
+    if (exit == CLI_OK && !s->is_unread) {
         warn_of_passed(s, &v);
     }
     s->is_incomplete = exit != CLI_OK || v.homeless || v.unsettled;
@@ -240,7 +258,7 @@ static int search_groups(struct search *s)
     if (s->command_count > 0) {
         return end_refusal(s);
     }
-    return s->is_incomplete && !s->is_upgraded
+    return s->is_incomplete && (!s->is_upgraded || s->is_unread)
                ? refuse(s, BYTES("The command cannot tell whether a group would skip records, "
                                  "because a group coordinator or a partition is unavailable. See "
                                  "`weir cluster health`, and try again."))
@@ -248,25 +266,6 @@ static int search_groups(struct search *s)
 }
 
 /* ---- the others ---- */
-
-/* Version 0.2.0 refuses this action as unknown. The request changes nothing, because no link has an empty name. */
-static enum err has_old_controller(struct cli *c, bool *out)
-{
-    const struct alter_mirrors_request rq = {
-        .name = BYTES(""), .action = BYTES("freeze"), .topics.len = -1};
-    struct alter_mirrors_response rs;
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_ALTER_MIRRORS,
-                               .request = &rq,
-                               .response = &rs,
-                               .changes_nothing = true};
-
-    TRY(client_do(c->client, &call, c->arena));
-    *out = rs.error_code == KAFKA_INVALID_REQUEST;
-    return *out || rs.error_code == KAFKA_RESOURCE_NOT_FOUND || client_is_denial(rs.error_code)
-               ? OK
-               : client_refused(c->client, "the controller", rs.error_code, rs.error_message);
-}
 
 /* Version 0.2.0 does not say which ACLs apply to the user, so this tries a name for each ACL, and one that has none. */
 static int find_hidden_topics(struct search *s)
@@ -310,14 +309,14 @@ static int find_hidden_topics(struct search *s)
 static int check_hidden(struct search *s)
 {
     struct cli *c = s->cli;
-    bool is_old = false;
+    enum controller_version controller = CONTROLLER_HIDDEN;
 
     CLI_TRY(s->hidden.at == NULL ? find_hidden_topics(s) : CLI_OK);
     if (s->hidden.at == NULL) {
         return c->arena->exhausted ? cli_no_memory(c) : CLI_OK;
     }
-    CLI_TRY(cli_check(c, has_old_controller(c, &is_old), "nothing was changed"));
-    if (!is_old) {
+    CLI_TRY(cli_check(c, link_controller_version(c, &controller), "nothing was changed"));
+    if (controller != CONTROLLER_OLD && !s->is_unread) {
         if (cli_has(c, CLI_OPT_DRY_RUN)) {
             cli_note(c,
                      "warning: the dry run cannot see all groups and topics, so the command can "
@@ -326,26 +325,63 @@ static int check_hidden(struct search *s)
         return CLI_OK;
     }
     return refuse(
-        s, arena_format(
-               c->arena,
-               "The controller is too old to check whether a group would skip records, and this "
-               "user may not describe %.*s. Use one with Describe on all groups and topics.",
-               BYTES_ARG(cli_plain(c->arena, s->hidden))));
+        s,
+        arena_format(c->arena,
+                     "The controller cannot check whether a group would skip records, and this "
+                     "user may not describe %.*s. Use one with Describe on all groups and topics.",
+                     BYTES_ARG(cli_plain(c->arena, s->hidden))));
+}
+
+static bool has_unread_note(const struct describe_links_response_link *link)
+{
+    const struct describe_links_response_step *step = link_find_step(link, "offsets");
+
+    for (int32_t i = 0; step != NULL && i < step->notes.len; i++) {
+        if (bytes_starts_with(step->notes.at[i], BYTES(LINK_NOTE_UNREAD))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int check_link(struct search *s)
+{
+    struct cli *c = s->cli;
+    struct bytes why = BYTES_NULL;
+    bool has_topics = false, fails_over = false;
+
+    for (int32_t i = 0; i < s->link->mirrors.len; i++) {
+        has_topics |= is_affected(s, s->link->mirrors.at[i].name);
+        fails_over |= link_fails_over(c, s->link, s->link->mirrors.at[i].name);
+    }
+    if (s->is_upgraded) {
+        /* The controller now refuses only a deletion, which a dry run must show too. */
+        const bool previews_deletion = cli_has(c, CLI_OPT_DRY_RUN) && cli_has(c, CLI_OPT_FAILOVER);
+
+        s->is_unread = fails_over && has_unread_note(s->link);
+        s->moves_marks = s->ending == LINK_FAILOVER;
+        if (!s->is_unread) {
+            return has_topics && previews_deletion ? search_groups(s) : CLI_OK;
+        }
+    } else if (fails_over) {
+        CLI_TRY(cli_check(c, link_upgrade_obstacle(c, s->link, &why), "nothing was changed"));
+    }
+    if (why.at != NULL) {
+        return refuse(s, why);
+    }
+    CLI_TRY(has_topics ? search_groups(s) : CLI_OK);
+    return check_hidden(s);
 }
 
 int link_check_unset_offsets(struct cli *c, enum link_ending ending)
 {
     struct describe_links_response rs;
-    bool is_upgraded, has_topics = false;
+    struct search s = {.cli = c, .ending = ending};
 
     if (cli_has(c, CLI_OPT_FORCE)) {
         return CLI_OK;
     }
-    CLI_TRY(cli_check(c, link_has_first_offsets(c, &is_upgraded), "nothing was changed"));
-    /* After the upgrade the controller refuses only a deletion, which a dry run must show too. */
-    if (is_upgraded && !(cli_has(c, CLI_OPT_DRY_RUN) && cli_has(c, CLI_OPT_FAILOVER))) {
-        return CLI_OK;
-    }
+    CLI_TRY(cli_check(c, link_has_first_offsets(c, &s.is_upgraded), "nothing was changed"));
     CLI_TRY(
         cli_check(c, link_query(c, c->arena, c->arguments[0], true, &rs), "nothing was changed"));
     if (rs.error_code != KAFKA_RESOURCE_NOT_FOUND) { /* orphan topics have no link */
@@ -355,11 +391,6 @@ int link_check_unset_offsets(struct cli *c, enum link_ending ending)
         rs.links.at->checkpoint_revision != 0) {
         return CLI_OK;
     }
-    struct search s = {.cli = c, .ending = ending, .link = rs.links.at, .is_upgraded = is_upgraded};
-
-    for (int32_t i = 0; !has_topics && i < s.link->mirrors.len; i++) {
-        has_topics = is_affected(&s, s.link->mirrors.at[i].name);
-    }
-    CLI_TRY(has_topics ? search_groups(&s) : CLI_OK);
-    return is_upgraded ? CLI_OK : check_hidden(&s);
+    s.link = rs.links.at;
+    return check_link(&s);
 }

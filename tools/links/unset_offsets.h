@@ -11,6 +11,7 @@
 enum link_ending { LINK_FAILOVER, LINK_DELETION };
 
 /* Refuses if a topic that the command affects has such offsets, or if that is unknown. Prints the commands that set them.
- * Refuses again if retention has passed an offset that those commands set.
+ * Refuses again if retention has passed an offset that those commands set, and for the obstacles of old_nodes.h. If the link has not read
+ * the groups since the upgrade, each group needs a valid offset in all partitions of its topics.
  * Does nothing with --force. Returns an exit status. Call it after any prompt, because the link keeps reading groups meanwhile. */
 int link_check_unset_offsets(struct cli *c, enum link_ending ending);

@@ -4,6 +4,7 @@
  */
 #include "tests/sim/operator/newcomers.h"
 
+#include "protocol/link_notes.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/offset_fetch.h"
 #include "tests/sim/operator/procedures.h"
@@ -91,13 +92,17 @@ void newcomer_check(struct estate *e, const struct newcomer *n)
     }
 }
 
-static void follow_advice(struct estate *e)
+/* Returns false if the command advises --force, because the link has restarted. */
+static bool follow_advice(struct estate *e)
 {
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
     struct command_result r;
 
     while ((r = shell_try(e, e->standby, "link failover dr --dry-run")).status != 0) {
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "the failover stays refused: %s", r.err);
+        if (strstr(r.err, LINK_UNREAD_IN_UPGRADE) != NULL) {
+            return false;
+        }
         for (struct bytes rest = bytes_of(r.err); rest.len > 0;) {
             const struct bytes line = bytes_take_until(&rest, '\n');
 
@@ -109,15 +114,27 @@ static void follow_advice(struct estate *e)
         }
         estate_sleep(e, 500);
     }
+    return true;
 }
 
 void newcomer_prepare_failover(struct estate *e, const struct newcomer *n)
 {
-    follow_advice(e);
+    if (draw_option(e->run, "restarted_standby", 25)) {
+        site_power_off(e->standby, SITE_ALL);
+        site_power_on(e->standby, SITE_ALL);
+        SCENARIO_CHECK(!follow_advice(e),
+                       "a failover trusts a link that version 0.2.0 may have run");
+        return;
+    }
+    if (!follow_advice(e)) {
+        return;
+    }
     if (draw_option(e->run, "trim_after_seek", 50)) {
         const struct trim trim = trim_somewhere(e, e->standby, PLAIN);
 
-        follow_advice(e);
+        if (!follow_advice(e)) {
+            return;
+        }
         SCENARIO_CHECK(await_offsets(e, n).at[trim.partition].committed_offset >= trim.start,
                        "a failover accepts an offset that a trim has passed");
     }

@@ -1,7 +1,8 @@
 /* tests/sim/operator/newcomers.h: consumer groups that have joined on the primary, and have never committed.
  *
  * PROMISE  After a failover such a group has an offset in each partition, so its reset policy does not apply. At level 4 any node could be
- *          of version 0.2.0, so the command alone must ensure that it has them before the failover.
+ *          of version 0.2.0, so the command alone must ensure that it has them before the failover. If the link has restarted
+ *          since the primary was lost, the command must refuse.
  */
 #pragma once
 
@@ -15,7 +16,7 @@ struct newcomer {
 
 /* Lets a new group join, and waits until the standby knows it. With `leaves`, its member then leaves. */
 struct newcomer newcomer_add(struct estate *e, bool leaves);
-/* Repeats the dry run of a failover, and the commands that it advises, until it succeeds. Then checks the promise. */
+/* Repeats the dry run of a failover, and the commands that it advises, until it succeeds or needs --force. Then checks the promise. */
 void newcomer_prepare_failover(struct estate *e, const struct newcomer *n);
 /* Checks the promise on the standby. */
 void newcomer_check(struct estate *e, const struct newcomer *n);

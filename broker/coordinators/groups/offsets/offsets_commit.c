@@ -24,8 +24,8 @@
 enum {
     IDS_FROM = 10,
     GROUP_ID_NOT_FOUND_FROM = 9,
-    VALUE_VERSION_EXPIRY = 1, /* the only one that has expire_timestamp */
-    RECORD_OVERHEAD_BYTES = 128,
+    VALUE_VERSION_EXPIRY = 1,    /* the only one that has expire_timestamp */
+    RECORD_OVERHEAD_BYTES = 128, /* leaves room for FIRST_OFFSET_CHOSEN */
     COPY_REFRESH_MS = 30 * 60 * 1000,
     REQUEST_RECORDS_BYTES_MAX = 32 << 20,
 };
@@ -298,6 +298,19 @@ static bool is_stale_mark(const struct commit *c, const struct image_topic *t,
             mirror_is_writable(image_mirror(groups_image(c->g), t->id)));
 }
 
+/* Kafka's tools, and older versions of `weir group seek`, do not mark their commits themselves. */
+static bool replaces_mark(const struct commit *c, const struct image_topic *t, int32_t partition)
+{
+    if (c->by.generation >= 0 || c->by.transactional || c->group == NULL ||
+        mirror_is_writable(image_mirror(groups_image(c->g), t->id))) {
+        return false;
+    }
+    const struct committed_offset *old = offsets_find(c->g, c->group, t->name, partition);
+
+    return old != NULL && (marks_first_offset(offsets_metadata(old)) ||
+                           bytes_equal(offsets_metadata(old), FIRST_OFFSET_CHOSEN));
+}
+
 static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
 {
     const struct offset_commit_request_partition *in = &c->in->topics.at[topic].partitions.at[at];
@@ -321,6 +334,9 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
     }
     if (!value.weir_copied && is_stale_mark(c, t, value.metadata)) {
         value.metadata = BYTES(""); /* some clients repeat the metadata that they have fetched */
+    }
+    if (!value.weir_copied && value.metadata.len == 0 && replaces_mark(c, t, in->partition_index)) {
+        value.metadata = FIRST_OFFSET_CHOSEN;
     }
     if (value.weir_copied && skips_copy(c, topic, at, value.metadata)) {
         return KAFKA_NONE;

@@ -101,7 +101,8 @@ void offsets_rewind_note(struct groups *g, const struct offset_commit_key *key,
 {
     g->needs_rewind |=
         g->base.state == COORDINATOR_ACTIVE &&
-        (bytes_equal(value->metadata, FIRST_OFFSET_CHOSEN) ||
+        ((bytes_equal(value->metadata, FIRST_OFFSET_CHOSEN) &&
+          mirror_is_writable(image_mirror(groups_image(g), value->topic_id))) ||
          value->weir_partition_epoch <
              forced_term_of(image_topic_by_name(groups_image(g), key->topic), key->partition));
 }
