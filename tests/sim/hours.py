@@ -13,6 +13,7 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 
@@ -77,8 +78,14 @@ class Tally:
         self.hours += other.hours
 
 
-def play(program: str, name: str, first: int) -> tuple[str, Tally]:
-    command = [program, name, "--seeds", str(first), str(SEEDS[name])]
+def schedule(first: int) -> Iterator[tuple[str, int]]:
+    """Yields scenarios and seeds without end. Each scenario is spread over the round, so a run that stops early keeps the proportions."""
+    one_round = sorted((k / count, name, k) for name, count in SEEDS.items() for k in range(count))
+    return ((name, first + n * SEEDS[name] + k) for n in itertools.count() for _, name, k in one_round)
+
+
+def play(program: str, name: str, seed: int) -> tuple[str, Tally]:
+    command = [program, name, "--seeds", str(seed), "1"]
     out = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False).stdout
     end = re.search(r"^(\d+) simulated seconds\n(\d+) passed, (\d+) failed$", out, re.MULTILINE)
     if end is None or int(end[2]) + int(end[3]) == 0:
@@ -92,11 +99,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--program", required=True, help="weir_sim")
     parser.add_argument("--hours", type=float, default=10, help="simulated ones (default 10)")
-    parser.add_argument("--minutes", type=float, default=float("inf"), help="stop after this many real minutes at the latest")
+    parser.add_argument("--minutes", type=float, default=float("inf"), help="start no seed after this many real minutes")
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="seed (default: drawn)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="processes at once (default: one a core)")
     args = parser.parse_args()
-    todo = ((name, args.first + n * count) for n in itertools.count() for name, count in SEEDS.items())
+    todo = schedule(args.first)
     total, deadline = Tally(), time.monotonic() + 60 * args.minutes
     each: dict[str, Tally] = collections.defaultdict(Tally)
     running: set[Future[tuple[str, Tally]]] = set()
