@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/link_checkpoints.h"
+#include "broker/image/unread_links.h"
 #include "broker/links/failover_notes.h"
 #include "broker/links/link_filter.h"
 #include "broker/links/link_steps.h"
@@ -242,7 +243,7 @@ static void refuse_for(struct link_change *c, const struct task *failed)
 {
     link_change_refuse(c, KAFKA_POLICY_VIOLATION,
                        arena_format(c->rq->arena, "Nothing was changed. %s%s", failed->failure,
-                                    c->searches_skips || c->checks_upgrade ? other_way(c) : ""));
+                                    c->check != SKIP_CHECK_NONE ? other_way(c) : ""));
     if (c->result_count != NULL) {
         *c->result_count = 0;
     }
@@ -293,7 +294,7 @@ static bool is_affected(struct replay_search *s, const struct mirror_record *mir
                        sizeof(*c->promoted.at), compare_ids) != NULL;
     }
     return uuid_equal(mirror->link_id, c->link_id) &&
-           (mirror->state == MIRROR_PROMOTED) != c->searches_skips &&
+           (mirror->state == MIRROR_PROMOTED) == (c->check == SKIP_CHECK_NONE) &&
            (c->fails_over == NULL || c->fails_over(c, mirror));
 }
 
@@ -302,8 +303,10 @@ static void replays_searched(struct task *t)
 {
     struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, replays.task);
 
-    if (task_failure(t) == NULL && w->change->searches_skips) {
-        w->change->has_no_skips = true;
+    if (w->change->check == SKIP_CHECK_GAPS ||
+        (task_failure(t) == NULL && w->change->check == SKIP_CHECK_MARKS)) {
+        /* Gaps no longer matter if the link has read the groups meanwhile. */
+        w->change->has_passed[w->change->check] = task_failure(t) == NULL;
         submit(w->change);
     } else if (task_failure(t) == NULL) {
         w->change->settled_version = w->replays.version;
@@ -321,11 +324,12 @@ static void replays_searched(struct task *t)
 static void start_survey(struct task *t)
 {
     struct checkpoint_wait *w = CONTAINER_OF(t, struct checkpoint_wait, task);
+    const enum search_target target = w->change->check == SKIP_CHECK_MARKS  ? SEARCH_SKIPS
+                                      : w->change->check == SKIP_CHECK_GAPS ? SEARCH_GAPS
+                                                                            : SEARCH_REPLAYS;
 
-    if (w->change->searches_skips || replay_search_is_needed(t->core->image)) {
-        replay_search_start(&w->replays, t->core,
-                            w->change->searches_skips ? SEARCH_SKIPS : SEARCH_REPLAYS, is_affected,
-                            replays_searched);
+    if (target != SEARCH_REPLAYS || replay_search_is_needed(t->core->image)) {
+        replay_search_start(&w->replays, t->core, target, is_affected, replays_searched);
         return;
     }
     task_reset(&w->survey.task);
@@ -343,7 +347,7 @@ static void upgrade_checked(struct task *t)
         refuse_for(c, t);
         return;
     }
-    c->has_checked_upgrade = true;
+    c->has_passed[SKIP_CHECK_UPGRADE] = true;
     submit(c);
 }
 
@@ -365,7 +369,9 @@ static void end_wait(struct request *rq)
 static void await_checkpoint(struct link_change *c)
 {
     if (c->wait != NULL) {
-        (c->checks_upgrade ? check_upgrade : c->needs_survey ? survey_again : ask_again)(c->wait);
+        (c->check == SKIP_CHECK_UPGRADE ? check_upgrade
+         : c->needs_survey              ? survey_again
+                                        : ask_again)(c->wait);
         return;
     }
     c->wait = ARENA_NEW(c->rq->arena, struct checkpoint_wait);
@@ -379,30 +385,37 @@ static void await_checkpoint(struct link_change *c)
     task_init(&c->wait->task, c->rq->core, link_arena_bytes_max(c->rq->core));
     task_set_timeout(&c->wait->task, APPLY_WAIT_US);
     task_init(&c->wait->survey.task, c->rq->core, QUEUE_SURVEY_BYTES_MAX);
-    if (c->checks_upgrade) {
+    if (c->check == SKIP_CHECK_UPGRADE) {
         check_upgrade(c->wait);
     } else {
         (c->needs_survey ? start_survey : ask_task)(&c->wait->task);
     }
 }
 
-static bool awaits_upgrade_check(struct link_change *c, const struct link_record *link)
+/* Returns true if decide() must wait for this check. */
+static bool awaits(const struct image *image, struct link_change *c, const struct link_record *link,
+                   enum skip_check check)
 {
-    c->checks_upgrade = !c->has_checked_upgrade && !link_skips_step(link, &link_sync_offsets);
-    c->is_waiting = c->checks_upgrade;
-    return c->is_waiting;
+    const bool is_search = check != SKIP_CHECK_UPGRADE;
+
+    if (c->has_passed[check] || link_skips_step(link, &link_sync_offsets) ||
+        (is_search && image_topic_by_name(image, OFFSETS_TOPIC) == NULL)) {
+        return false;
+    }
+    c->check = check;
+    c->needs_survey = is_search;
+    c->is_waiting = true;
+    return true;
 }
 
-/* Returns true if decide() must wait for a search. A link with a checkpoint or stored notes has read the groups at a higher level. */
-static bool awaits_skip_search(const struct image *image, struct link_change *c,
-                               const struct link_record *link)
+static bool failover_awaits(const struct image *image, struct link_change *c,
+                            const struct link_record *link)
 {
-    c->searches_skips = !c->has_no_skips && !link_skips_step(link, &link_sync_offsets) &&
-                        image_topic_by_name(image, OFFSETS_TOPIC) != NULL &&
-                        image_link_checkpoint(image, link->link_id) == NULL &&
-                        !bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD);
-    c->is_waiting = c->needs_survey = c->searches_skips;
-    return c->is_waiting;
+    if (!image_allows(image, FEATURE_LEVEL_5)) {
+        return awaits(image, c, link, SKIP_CHECK_UPGRADE) ||
+               awaits(image, c, link, SKIP_CHECK_MARKS);
+    }
+    return image_link_is_unread(image, link->link_id) && awaits(image, c, link, SKIP_CHECK_GAPS);
 }
 
 bool link_change_is_settled(const struct metadata *m, struct link_change *c,
@@ -421,7 +434,10 @@ bool link_change_is_settled(const struct metadata *m, struct link_change *c,
             has_others |= mirror->state != MIRROR_PROMOTED;
         }
     }
-    if (has_others && awaits_skip_search(image, c, link)) {
+    /* A link with a checkpoint or stored notes has read the groups at a higher level. */
+    if (has_others && image_link_checkpoint(image, link->link_id) == NULL &&
+        !bytes_starts_with(link->failover_notes, FAILOVER_NOTES_HEAD) &&
+        awaits(image, c, link, SKIP_CHECK_MARKS)) {
         return false;
     }
     c->is_waiting = c->needs_survey = has_promoted && image_allows(image, FEATURE_LEVEL_5) &&
@@ -455,9 +471,8 @@ bool link_change_is_applied(const struct metadata *m, struct link_change *c,
         return true;
     }
     c->link_id = link->link_id;
-    if (!image_allows(metadata_draft(m), FEATURE_LEVEL_5) &&
-        link_count_read_only(metadata_draft(m), link) > 0 &&
-        (awaits_upgrade_check(c, link) || awaits_skip_search(metadata_draft(m), c, link))) {
+    if (link_count_read_only(metadata_draft(m), link) > 0 &&
+        failover_awaits(metadata_draft(m), c, link)) {
         return false;
     }
     c->is_waiting = head != NULL ? head->revision != c->applied_revision
@@ -495,7 +510,8 @@ static void decided(struct metadata_change *change)
 
 static void submit(struct link_change *c)
 {
-    c->is_waiting = c->needs_survey = c->searches_skips = c->checks_upgrade = false;
+    c->is_waiting = c->needs_survey = false;
+    c->check = SKIP_CHECK_NONE;
     c->change = (struct metadata_change){.decide = decide, .done = decided, .confirms = true};
     audit_change_submit(c->rq, &c->change);
 }

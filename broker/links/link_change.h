@@ -12,6 +12,15 @@ struct bytes link_check(const struct image *image, const struct link_record *lin
  * check them before the change is submitted. Either may be null. */
 struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url);
 
+/* What a change may have to check so that no group skips records. See upgrade_check.h and replay_search.h. */
+enum skip_check {
+    SKIP_CHECK_NONE,
+    SKIP_CHECK_UPGRADE,
+    SKIP_CHECK_MARKS,
+    SKIP_CHECK_GAPS,
+    SKIP_CHECK_COUNT
+};
+
 struct link_change {
     struct request *rq;
     /* Runs on the controller's core 0, and fills in rq->out. */
@@ -31,9 +40,8 @@ struct link_change {
     int64_t applied_revision;
     bool has_asked, lacks_topics; /* the task has said whether it knows what all groups read */
     bool has_given_up, needs_survey;
-    bool checks_upgrade, has_checked_upgrade; /* see upgrade_check.h */
-    bool searches_skips,
-        has_no_skips;           /* the survey is a search with SEARCH_SKIPS; it has found none */
+    enum skip_check check; /* the one that decide() waits for */
+    bool has_passed[SKIP_CHECK_COUNT];
     struct uuid_array promoted; /* the topics that this change would promote, sorted */
     int64_t settled_version; /* the coordinators have applied the promotions before this metadata */
 };

@@ -26,7 +26,7 @@ static void give_up(struct task *t)
     task_fail(t,
               "The link cannot tell whether a group would %s, because a group "
               "coordinator or a partition is unavailable. See `weir cluster health`.",
-              search_of(t)->target == SEARCH_SKIPS ? "skip records" : "read old records again");
+              search_of(t)->target != SEARCH_REPLAYS ? "skip records" : "read old records again");
     search_of(t)->done(t);
 }
 
@@ -116,7 +116,7 @@ static void start_listed(struct task *t)
     next_offset(t);
 }
 
-/* `end` is the log end in a search for replays, and the log start in one for skips. */
+/* `end` is the log end in a search for replays, and the log start in the others. */
 static void compare(struct replay_search *s, int64_t end)
 {
     const struct offset_fetch_response_group_partition *p =
@@ -153,7 +153,7 @@ static void list_current(struct replay_search *s, struct bytes name, int64_t at,
 static void advise(struct replay_search *s, struct bytes topic)
 {
     const struct bytes group = s->fetched.groups.at[s->group].group_id;
-    const bool skips = s->target == SEARCH_SKIPS;
+    const bool skips = s->target != SEARCH_REPLAYS;
     const bool is_plain = topic_name_is_valid(group) && group.at[0] != '-';
     const struct bytes word = is_plain ? group : BYTES("GROUP"),
                        rest = is_plain ? BYTES("") : group;
@@ -162,16 +162,48 @@ static void advise(struct replay_search *s, struct bytes topic)
         &s->task,
         "A group without a commit could %s its position on this cluster: `weir group seek %.*s "
         "--topic %.*s -p %.*s --to %s`%s%.*s.",
-        skips ? "skip records, because the link last read it during an upgrade. Choose"
+        skips ? "skip records, because the link has not read all groups on a fully upgraded "
+                "cluster. Choose"
               : "read old records again. Finish the upgrade to feature level 8, or choose",
         BYTES_ARG(word), BYTES_ARG(topic), BYTES_ARG(bytes_slice(s->found, 1, s->found.len)),
         skips ? "start" : "end", is_plain ? "" : ", where GROUP is ", SOURCE_TEXT(rest));
 }
 
+/* Returns true if no coordinator is sure to move this offset up to the log start. */
+static bool must_be_in_log(const struct replay_search *s, const struct mirror_record *mirror,
+                           struct bytes metadata)
+{
+    if (mirror_is_writable(mirror) || marks_first_offset(metadata)) {
+        return false;
+    }
+    return bytes_equal(metadata, FIRST_OFFSET_CHOSEN)
+               ? s->target == SEARCH_SKIPS && !image_allows(s->task.core->image, FEATURE_LEVEL_5)
+               : s->target == SEARCH_GAPS;
+}
+
+static void find_missing(struct replay_search *s, int32_t partition_count)
+{
+    const struct offset_fetch_response_group_partitions all = current_topic(s)->partitions;
+    bool *has_offset = ARENA_ARRAY(&s->page, bool, partition_count);
+
+    for (int32_t i = 0; has_offset != NULL && i < all.len; i++) {
+        if (all.at[i].partition_index >= 0 && all.at[i].partition_index < partition_count) {
+            has_offset[all.at[i].partition_index] = true;
+        }
+    }
+    for (int32_t i = 0; has_offset != NULL && i < partition_count && s->found.len < FOUND_BYTES_MAX;
+         i++) {
+        if (!has_offset[i]) {
+            s->found = arena_format(&s->page, "%.*s,%d", BYTES_ARG(s->found), i);
+        }
+    }
+}
+
 /* Returns false if the search waits or has ended. */
 static bool search_topic(struct replay_search *s, const struct mirror_record *mirror,
-                         struct bytes name)
+                         const struct image_topic *topic)
 {
+    const struct bytes name = topic->name;
     const struct offset_fetch_response_group_partitions all = current_topic(s)->partitions;
 
     for (; s->partition < all.len && s->found.len < FOUND_BYTES_MAX && !s->page.exhausted;
@@ -182,9 +214,7 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             give_up(&s->task);
             return false;
         }
-        if (s->target == SEARCH_SKIPS && !mirror_is_writable(mirror) &&
-            !image_allows(s->task.core->image, FEATURE_LEVEL_5) &&
-            bytes_equal(p->metadata, FIRST_OFFSET_CHOSEN)) {
+        if (must_be_in_log(s, mirror, p->metadata)) {
             struct map_link *start = map_find(&s->starts, current_hash(s), is_current, s);
 
             if (start == NULL) {
@@ -193,7 +223,7 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             }
             compare(s, CONTAINER_OF(start, struct known_start, link)->offset);
         }
-        if ((p->committed_offset < 0) != (s->target == SEARCH_SKIPS) ||
+        if (s->target == SEARCH_GAPS || (p->committed_offset < 0) != (s->target == SEARCH_SKIPS) ||
             !bytes_equal(p->metadata, FIRST_OFFSET_UNCOMMITTED)) {
             continue;
         }
@@ -208,6 +238,9 @@ static bool search_topic(struct replay_search *s, const struct mirror_record *mi
             return false;
         }
         compare(s, copied_end);
+    }
+    if (s->target == SEARCH_GAPS && !mirror_is_writable(mirror)) {
+        find_missing(s, topic->partition_count);
     }
     if (s->page.exhausted) {
         task_fail(&s->task, STEP_NO_MEMORY);
@@ -237,7 +270,7 @@ static void next_offset(struct task *t)
             const struct mirror_record *mirror = image_mirror(t->core->image, id);
 
             if (topic != NULL && mirror != NULL && s->covers(s, mirror) &&
-                !search_topic(s, mirror, topic->name)) {
+                !search_topic(s, mirror, topic)) {
                 return;
             }
         }

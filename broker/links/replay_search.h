@@ -5,7 +5,10 @@
  *
  * Those from below level 5 are -1, and protect a group only once a coordinator of this version has moved them after the failover. So a
  * failover at such a level, and the deletion of a link that may still have them, need a search for those. It also finds the offsets
- * that an operator has chosen in their place, if retention has passed them. Any core.
+ * that an operator has chosen in their place, if retention has passed them.
+ *
+ * Version 0.2.0 wrote none. If only it has read the groups, a failover needs a search for gaps: the partitions of a group's topics in which
+ * it has no offset, or one before the log start. Any core.
  */
 #pragma once
 
@@ -18,7 +21,7 @@
 #include "schema/list_offsets.h"
 #include "schema/offset_fetch.h"
 
-enum search_target { SEARCH_REPLAYS, SEARCH_SKIPS };
+enum search_target { SEARCH_REPLAYS, SEARCH_SKIPS, SEARCH_GAPS };
 
 struct replay_search;
 typedef bool replay_filter(struct replay_search *s, const struct mirror_record *mirror);

@@ -8,15 +8,15 @@ import signal
 import subprocess
 
 from acl_cluster import AUTHORIZER
-from ask import Client
+from ask import Client, api
 from cli import PARTLY, REFUSED, retry, rows, weir
 from cluster import Cluster
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, ask, await_round, leave_uncommitted, link, offsets
 from first_offsets_test import DELETE
 from http_api import Api
-from links import SMALL, mirror, small_node, values
-from node import CLI, WAIT_S, WEIR, Tests, free_port, until
+from links import SMALL, mirror, small_node, status, values
+from node import CLI, WAIT_S, WEIR, Node, Tests, free_port, until
 from releases import LAST, LAST_LEVEL
 from standby_test import PROMOTE, notes
 
@@ -167,21 +167,30 @@ def pasted_commands_reach_groups_with_unprintable_names():
 def an_undo_leaves_no_group_without_an_offset():
     with standby() as (east, west):
         east.kill9()
-        for group, status in ("classic", PARTLY), ("modern", REFUSED):
+        for group, code in ("classic", PARTLY), ("modern", REFUSED):
             said = weir(west.at, "group", "seek", group, "--topic", "orders", "--to", "start", "--yes", folder=west.folder)[1]
             assert "cannot restore" in said, said
             file = re.search(r"--undo (\S+jsonl)", said)[1]
-            assert "orders[1] is skipped" in weir(west.at, "group", "seek", group, "--undo", file, "--yes", folder=west.folder, expect=status)[1]
+            assert "orders[1] is skipped" in weir(west.at, "group", "seek", group, "--undo", file, "--yes", folder=west.folder, expect=code)[1]
         assert positions(west) == FROM_START
 
 
-def an_old_cluster_fails_over_for_a_user_who_sees_everything():
+def an_old_controller_fails_over_for_a_user_who_sees_everything():
     with standby(*AUTHORIZED) as (east, west):
         east.kill9()
-        install(west, LAST, *west.brokers, *west.controllers)
+        install(west, LAST, *west.controllers)
         for acl in ("*",), ("orders",), ("or", "--prefixed"):
             weir(west.at, "acl", "add", "ANONYMOUS", "alice", "--topic", *acl, "--operation", "all")
         follow(west, refusal(west, *FAILOVER))
+        weir(west.at, *FAILOVER)
+
+
+def an_old_cluster_needs_no_more_rights_than_before():
+    with small_node() as east, Node(*SMALL, *AUTHORIZED, program=LAST) as west:
+        retry(east.at, "topic", "create", "orders")
+        link(west, east)
+        until(lambda: mirror(west.at, "dr", "orders"))
+        weir(west.at, "acl", "add", "alice", "--topic", "private", "--operation", "read")
         weir(west.at, *FAILOVER)
 
 
@@ -291,16 +300,16 @@ def finishing_the_upgrade_ends_the_refusal():
 
 def the_console_refuses_in_place_of_an_old_controller():
     with standby() as (east, west):
-        api = Api(free_port())
-        west.brokers[0].set(f"weir.http.listener=127.0.0.1:{api.port}")
+        console = Api(free_port())
+        west.brokers[0].set(f"weir.http.listener=127.0.0.1:{console.port}")
         install(west, LAST, *west.controllers)
         install(west, WEIR, *west.brokers)
         await_groups(west)
         east.kill9()
-        status, said = api.ask("POST", "/links/dr/failover")
-        assert status == 409 and "could skip records" in str(said) and "weir group seek" in str(said), said
+        code, said = console.ask("POST", "/links/dr/failover")
+        assert code == 409 and "could skip records" in str(said) and "weir group seek" in str(said), said
         follow(west, said["error"], WEIR_BOOTSTRAP=east.at, STANDBY=west.at)
-        api.post("/links/dr/failover")
+        console.post("/links/dr/failover")
 
 
 def what_the_user_cannot_see_needs_a_new_controller():
@@ -407,16 +416,40 @@ def a_copy_of_the_old_version_needs_offsets_in_all_partitions():
             del member.settings["weir.feature.level.max"]
         west.start()
         until(lambda: len(commands(refusal(west, *FAILOVER))) == 2)
-        follow(west, refusal(west, *DELETE, "--failover"))
+        for command in FAILOVER, (*DELETE, "--failover"):
+            advice = re.search(r"`weir (group seek .*?)`", refusal_by_controller(west, *command))[1]
+            assert re.search("classic --topic orders -p 1,2 |passed --topic orders -p 0 ", advice), advice
+            weir(west.at, *advice.split(), "--yes", folder=west.folder)
+        weir(west.at, "group", "seek", "passed", "--to", "start", "--yes", folder=west.folder)
+        weir(west.at, "topic", "trim", "orders", "-p", "1", "--to", "1", "--yes")
         retry(west.at, *FAILOVER)
+        retry(west.at, "produce", "orders", "new", "-p", "1")
         for group in "classic", "passed":
-            assert values(west.at, "orders", "--group", group, "--from", "end") == ["unread"]
+            assert values(west.at, "orders", "--group", group, "--from", "end") == ["new"]
 
 
-def commit(west, group, metadata):
+def a_seek_before_the_mark_is_protected_too():
+    for is_upgraded in False, True:
+        with standby() as (east, west):
+            commit(west, "early", "")
+            if is_upgraded:
+                finish_upgrade(west)
+                until(lambda: status(west.at, "dr")["checkpoint_state"] == "following")
+            subscribe(east, "orders", "early")
+            until(lambda: len(offsets(west.brokers[0], "early")) == 3)
+            east.kill9()
+            weir(west.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
+            if not is_upgraded:
+                follow(west, refusal(west, *FAILOVER))
+            weir(west.at, *FAILOVER)
+            until(lambda: offsets(west.brokers[0], "early").get(0) == 1)
+
+
+def commit(west, group, metadata, expect="NONE"):
     with Client(west.brokers[0].at) as client:
-        client.call("offset_commit", 8, group_id=group, generation_id_or_member_epoch=-1, member_id="", topics=[
-            {"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 0, "committed_metadata": metadata}]}])
+        partition = {"partition_index": 0, "committed_offset": 0, "committed_metadata": metadata}
+        request = {"group_id": group, "generation_id_or_member_epoch": -1, "topics": [{"name": "orders", "partitions": [partition]}]}
+        assert client.ask(api("offset_commit"), 8, request)["topics"][0]["partitions"][0]["error_code"] == expect
 
 
 def a_seek_by_another_tool_is_protected_too():
@@ -432,6 +465,7 @@ def a_seek_by_another_tool_is_protected_too():
 def a_copy_with_metadata_waits_for_the_failover():
     with standby() as (_, west):
         commit(west, "application", "state")
+        commit(west, "modern", "state", "POLICY_VIOLATION")
         copy = "group", "seek", "modern", "--to-group", "application", "--yes"
         assert "after the failover" in weir(west.at, *copy, folder=west.folder, expect=REFUSED)[1]
         weir(west.at, *FAILOVER, "--force")
@@ -459,7 +493,7 @@ if LAST:
     tests.test(pasted_commands_reach_the_standby)
     tests.test(pasted_commands_reach_groups_with_unprintable_names)
     tests.test(an_undo_leaves_no_group_without_an_offset)
-    tests.test(an_old_cluster_fails_over_for_a_user_who_sees_everything)
+    tests.test(an_old_controller_fails_over_for_a_user_who_sees_everything)
     tests.test(a_long_list_of_commands_is_cut)
     tests.test(an_unavailable_coordinator_stops_a_failover_and_a_deletion)
     tests.test(a_dry_run_says_what_it_cannot_check)
@@ -479,6 +513,8 @@ if LAST:
     tests.test(a_copy_of_the_old_version_needs_offsets_in_all_partitions)
     tests.test(a_seek_by_another_tool_is_protected_too)
     tests.test(a_copy_with_metadata_waits_for_the_failover)
+    tests.test(a_seek_before_the_mark_is_protected_too)
+    tests.test(an_old_cluster_needs_no_more_rights_than_before)
 else:
     tests.skip("the last release", "it was not built")
 tests.end()

@@ -31,7 +31,7 @@ enum err link_controller_version(struct cli *c, enum controller_version *out)
 }
 
 enum err link_upgrade_obstacle(struct cli *c, const struct describe_links_response_link *link,
-                               struct bytes *why)
+                               bool *has_begun, struct bytes *why)
 {
     const struct describe_links_response_step *step = link_find_step(link, "offsets");
     enum controller_version controller = CONTROLLER_HIDDEN;
@@ -52,7 +52,7 @@ enum err link_upgrade_obstacle(struct cli *c, const struct describe_links_respon
     }
     if (!has_new_broker) {
         TRY(link_controller_version(c, &controller));
-        *why = controller == CONTROLLER_NEW ? *why : BYTES_NULL;
     }
+    *has_begun = has_new_broker || controller == CONTROLLER_NEW;
     return c->arena->exhausted ? fail(ERR_NOMEM, "out of memory for the brokers' versions") : OK;
 }

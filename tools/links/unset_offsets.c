@@ -154,8 +154,8 @@ static void print_command(struct search *s, struct bytes group, struct bytes top
     if (s->command_count == 0) {
         cli_note(c,
                  "nothing was changed. Groups without a commit could skip records, because the "
-                 "link last read them before the end of an upgrade. Set their offsets on this "
-                 "cluster first:");
+                 "link has not read them all on a fully upgraded cluster. Set their offsets on "
+                 "this cluster first:");
     }
     if (s->command_count++ < commands_shown_max(c)) {
         link_print_seek(c, group, topic, partitions);
@@ -316,7 +316,7 @@ static int check_hidden(struct search *s)
         return c->arena->exhausted ? cli_no_memory(c) : CLI_OK;
     }
     CLI_TRY(cli_check(c, link_controller_version(c, &controller), "nothing was changed"));
-    if (controller != CONTROLLER_OLD && !s->is_unread) {
+    if (controller != CONTROLLER_OLD) {
         if (cli_has(c, CLI_OPT_DRY_RUN)) {
             cli_note(c,
                      "warning: the dry run cannot see all groups and topics, so the command can "
@@ -325,11 +325,11 @@ static int check_hidden(struct search *s)
         return CLI_OK;
     }
     return refuse(
-        s,
-        arena_format(c->arena,
-                     "The controller cannot check whether a group would skip records, and this "
-                     "user may not describe %.*s. Use one with Describe on all groups and topics.",
-                     BYTES_ARG(cli_plain(c->arena, s->hidden))));
+        s, arena_format(
+               c->arena,
+               "The controller is too old to check whether a group would skip records, and this "
+               "user may not describe %.*s. Use one with Describe on all groups and topics.",
+               BYTES_ARG(cli_plain(c->arena, s->hidden))));
 }
 
 static bool has_unread_note(const struct describe_links_response_link *link)
@@ -344,18 +344,19 @@ static bool has_unread_note(const struct describe_links_response_link *link)
     return false;
 }
 
+/* A cluster that runs only 0.2.0 must fail over as released, unless the search finds marks from before a rollback. */
 static int check_link(struct search *s)
 {
     struct cli *c = s->cli;
     struct bytes why = BYTES_NULL;
-    bool has_topics = false, fails_over = false;
+    bool has_topics = false, fails_over = false, has_begun = true;
 
     for (int32_t i = 0; i < s->link->mirrors.len; i++) {
         has_topics |= is_affected(s, s->link->mirrors.at[i].name);
         fails_over |= link_fails_over(c, s->link, s->link->mirrors.at[i].name);
     }
     if (s->is_upgraded) {
-        /* The controller now refuses only a deletion, which a dry run must show too. */
+        /* The controller now refuses a mark only in a deletion, which a dry run must show too. */
         const bool previews_deletion = cli_has(c, CLI_OPT_DRY_RUN) && cli_has(c, CLI_OPT_FAILOVER);
 
         s->is_unread = fails_over && has_unread_note(s->link);
@@ -363,14 +364,15 @@ static int check_link(struct search *s)
         if (!s->is_unread) {
             return has_topics && previews_deletion ? search_groups(s) : CLI_OK;
         }
-    } else if (fails_over) {
-        CLI_TRY(cli_check(c, link_upgrade_obstacle(c, s->link, &why), "nothing was changed"));
+    } else {
+        CLI_TRY(cli_check(c, link_upgrade_obstacle(c, s->link, &has_begun, &why),
+                          "nothing was changed"));
     }
-    if (why.at != NULL) {
+    if (fails_over && has_begun && why.at != NULL) {
         return refuse(s, why);
     }
     CLI_TRY(has_topics ? search_groups(s) : CLI_OK);
-    return check_hidden(s);
+    return has_begun ? check_hidden(s) : CLI_OK;
 }
 
 int link_check_unset_offsets(struct cli *c, enum link_ending ending)

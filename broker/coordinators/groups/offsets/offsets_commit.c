@@ -15,9 +15,11 @@
  *          group only the partitions that need more memory fail, with INVALID_COMMIT_OFFSET_SIZE.
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
+#include "broker/coordinators/groups/offsets/offsets_pending.h"
 #include "broker/image/backup_restore.h"
 #include "broker/image/cluster_links.h"
 #include "broker/image/link_checkpoints.h"
+#include "broker/image/unread_links.h"
 #include "protocol/first_offsets.h"
 #include "schema/offset_commit.h"
 
@@ -298,17 +300,45 @@ static bool is_stale_mark(const struct commit *c, const struct image_topic *t,
             mirror_is_writable(image_mirror(groups_image(c->g), t->id)));
 }
 
-/* Kafka's tools, and older versions of `weir group seek`, do not mark their commits themselves. */
-static bool replaces_mark(const struct commit *c, const struct image_topic *t, int32_t partition)
+/* Marks a seek that replaces a link's mark, or stands in for one, whichever tool sends it. Returns false if its metadata is in the way. */
+static bool mark_seek(const struct commit *c, const struct image_topic *t, int32_t partition,
+                      struct offset_commit_value *value)
 {
-    if (c->by.generation >= 0 || c->by.transactional || c->group == NULL ||
-        mirror_is_writable(image_mirror(groups_image(c->g), t->id))) {
-        return false;
+    const struct mirror_record *m = c->by.generation >= 0 || c->by.transactional || c->group == NULL
+                                        ? NULL
+                                        : image_mirror(groups_image(c->g), t->id);
+
+    if (mirror_is_writable(m) || bytes_equal(value->metadata, FIRST_OFFSET_CHOSEN)) {
+        return true;
     }
     const struct committed_offset *old = offsets_find(c->g, c->group, t->name, partition);
+    const bool has_mark = old != NULL && (marks_first_offset(offsets_metadata(old)) ||
+                                          bytes_equal(offsets_metadata(old), FIRST_OFFSET_CHOSEN));
 
-    return old != NULL && (marks_first_offset(offsets_metadata(old)) ||
-                           bytes_equal(offsets_metadata(old), FIRST_OFFSET_CHOSEN));
+    if (value->metadata.len > 0) {
+        return !has_mark;
+    }
+    if (has_mark || image_link_is_unread(groups_image(c->g), m->link_id)) {
+        value->metadata = FIRST_OFFSET_CHOSEN;
+    }
+    return true;
+}
+
+/* A seek may precede the link's mark. Returns true if it has turned the skipped `value` into that seek with a mark. */
+static bool mark_earlier_seek(const struct commit *c, const struct image_topic *t,
+                              int32_t partition, struct offset_commit_value *value)
+{
+    const struct committed_offset *old = offsets_find(c->g, c->group, t->name, partition);
+
+    if (!bytes_equal(value->metadata, FIRST_OFFSET_UNCOMMITTED) || old->is_copied ||
+        old->metadata_len > 0 || offsets_is_unchecked(c->g, t, old) ||
+        pending_has(c->g, c->group->id, t->name, partition)) {
+        return false;
+    }
+    value->offset = old->offset;
+    value->metadata = FIRST_OFFSET_CHOSEN;
+    value->weir_copied = false;
+    return true;
 }
 
 static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
@@ -335,10 +365,12 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
     if (!value.weir_copied && is_stale_mark(c, t, value.metadata)) {
         value.metadata = BYTES(""); /* some clients repeat the metadata that they have fetched */
     }
-    if (!value.weir_copied && value.metadata.len == 0 && replaces_mark(c, t, in->partition_index)) {
-        value.metadata = FIRST_OFFSET_CHOSEN;
+    if (!value.weir_copied && !mark_seek(c, t, key.partition, &value)) {
+        c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_POLICY_VIOLATION;
+        return KAFKA_NONE;
     }
-    if (value.weir_copied && skips_copy(c, topic, at, value.metadata)) {
+    if (value.weir_copied && skips_copy(c, topic, at, value.metadata) &&
+        !mark_earlier_seek(c, t, key.partition, &value)) {
         return KAFKA_NONE;
     }
     if (c->group == NULL) {
