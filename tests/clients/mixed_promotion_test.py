@@ -12,7 +12,14 @@ from ask import Client, api
 from cli import PARTLY, REFUSED, retry, rows, weir
 from cluster import Cluster
 from controllers_test import SeparateRoles
-from failover_checks_test import FAILOVER, ask, await_round, leave_uncommitted, link, offsets
+from failover_checks_test import (
+    FAILOVER,
+    ask,
+    await_round,
+    leave_uncommitted,
+    link,
+    offsets,
+)
 from first_offsets_test import DELETE
 from http_api import Api
 from links import SMALL, mirror, small_node, status, values
