@@ -164,7 +164,9 @@ def shared_objects_survive_without_a_heartbeat(damages_head):
         with Node(*settings) as node:
             retry(node.at, "topic", "create", "orders", *TIERED)
             retry(node.at, "produce", "orders", "order-record")
-            until(lambda: files_with(pathlib.Path(folder), b"order-record", "topics/*/0/*"), "an upload")
+            # After an interrupted upload, objects are not shared until the last sweep.
+            until(lambda: (rows(node.at, "topic", "describe", "orders")[0]["partitions"][0].get("remote") or {}).get("remote_end") == 1,
+                  "a complete upload")
             node.stop()
             older, silent = Node(*settings), Node(*settings, "weir.remote.heartbeat.interval.ms=0")
             for copy in older, silent:
