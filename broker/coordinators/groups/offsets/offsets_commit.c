@@ -300,7 +300,7 @@ static bool is_stale_mark(const struct commit *c, const struct image_topic *t,
             mirror_is_writable(image_mirror(groups_image(c->g), t->id)));
 }
 
-/* Marks a seek that replaces a link's mark, or stands in for one, whichever tool sends it. Returns false if its metadata is in the way. */
+/* Marks a seek that replaces a link's mark, or is on an unread link, whichever tool sends it. Returns false if its metadata is in the way. */
 static bool mark_seek(const struct commit *c, const struct image_topic *t, int32_t partition,
                       struct offset_commit_value *value)
 {
