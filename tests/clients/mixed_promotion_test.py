@@ -392,6 +392,7 @@ def a_broker_that_does_not_respond_may_be_old():
         link(west, east)
         until(lambda: mirror(west.at, "dr", "orders"))
         running, frozen = west.brokers
+        retry(west.at, "topic", "create", "both", "-r", "2")  # succeeds once both brokers have registered
         frozen.process.send_signal(signal.SIGSTOP)
         try:
             assert f"Broker {frozen.number} does not report" in ask(running)["error_message"]
