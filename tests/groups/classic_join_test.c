@@ -223,6 +223,32 @@ TEST(who_does_not_join_again_in_time_is_left_out)
     fake_host_end(h);
 }
 
+TEST(members_with_a_short_rebalance_timeout_stop_evicting_each_other)
+{
+    enum { SHORT_MS = 1000, HEARTBEAT_MS = 3000 };
+    struct fake_host *h = classic_host(arena);
+    struct fake_call *first = JOIN(h, .version = 3, .rebalance_ms = SHORT_MS), *second;
+
+    fake_wait(h, DELAY_MS + 1);
+    second = JOIN(h, .version = 3, .rebalance_ms = SHORT_MS);
+    fake_wait(h, SHORT_MS + 1);
+    CHECK_EQ(classic_beat(h, joined(first)->member_id, 1), KAFKA_UNKNOWN_MEMBER_ID);
+
+    first = JOIN(h, .version = 3, .rebalance_ms = SHORT_MS);
+    fake_wait(h, HEARTBEAT_MS);
+    CHECK_EQ(classic_beat(h, joined(second)->member_id, 2), KAFKA_REBALANCE_IN_PROGRESS);
+    second = JOIN(h, .version = 3, .id = joined(second)->member_id, .rebalance_ms = SHORT_MS);
+    CHECK_EQ(joined(second)->members.len, 2);
+    CHECK_EQ(joined(first)->generation_id, 3);
+
+    /* That rebalance has removed no member, so the next one has the members' timeout. */
+    const struct fake_call *third = JOIN(h, .version = 3, .rebalance_ms = SHORT_MS);
+
+    fake_wait(h, SHORT_MS + 1);
+    CHECK_EQ(joined(third)->members.len, 1);
+    fake_host_end(h);
+}
+
 TEST(a_follower_that_offers_the_same_is_told_the_generation)
 {
     struct fake_host *h = classic_host(arena);

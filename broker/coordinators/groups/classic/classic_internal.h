@@ -79,6 +79,7 @@ struct classic_group {
     bool initial; /* PreparingRebalance after Empty: it waits for more members */
     /* Its assignments are what members held in a consumer group, divided by no leader; the record has none. */
     bool undivided;
+    bool backs_off; /* the last rebalance removed a member that did not join in time */
     int32_t generation;
     struct bytes protocol_type;        /* owned; null: none yet */
     struct classic_protocol *protocol; /* of this generation, or NULL */

@@ -11,10 +11,14 @@
  * LEFT OUT Dynamic members that did not join in time are removed. Static ones stay: they may come back until their
  *          session ends. If nobody joined, the wait begins again. A member that does not ask for its assignment
  *          for the rebalance time-out after the answers is removed, too, and the next generation begins.
+ * BACKOFF  A member learns of a rebalance with its next heartbeat. If the rebalance timeout is shorter than that interval, each removed
+ *          member that returns removes the others, without end. So the rebalance after a removal waits at least BACKOFF_MS.
  * SESSION  A member that waits in a call is alive; its session begins anew with the answer. Only a new member may
  *          run out of time in JoinGroup (CLASSIC_NEW_MEMBER_MS): its client may be gone, and tries again if not.
  */
 #include "broker/coordinators/groups/classic/classic_internal.h"
+
+enum { BACKOFF_MS = 5000 }; /* clients send a heartbeat every 3 s by default */
 
 void classic_state_set(struct groups *g, struct classic_group *cg, enum classic_state state)
 {
@@ -155,7 +159,10 @@ static void complete(struct groups *g, struct group *group)
 
     ASSERT(cg->state == CLASSIC_PREPARING);
     coordinator_timer_stop(&g->base, &cg->timer);
+    const size_t members_before = cg->members.len;
+
     remove_missing(g, cg);
+    cg->backs_off = cg->members.len < members_before;
     if (!elect(cg) && !list_empty(&cg->members)) {
         coordinator_timer_start(&g->base, &cg->timer, timeout_ms(cg), joins_due);
         return;
@@ -283,7 +290,10 @@ void classic_prepare(struct groups *g, struct group *group, struct bytes reason)
     } else if (all_joined(cg)) {
         complete(g, group);
     } else {
-        coordinator_timer_start(&g->base, &cg->timer, timeout_ms(cg), joins_due);
+        const int64_t wait_ms = timeout_ms(cg);
+
+        coordinator_timer_start(&g->base, &cg->timer,
+                                cg->backs_off ? MAX(wait_ms, BACKOFF_MS) : wait_ms, joins_due);
     }
 }
 
