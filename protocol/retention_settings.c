@@ -34,10 +34,10 @@ bool setting_deletes_more(struct bytes name, struct bytes own, struct bytes othe
 
 bool setting_is_local(struct bytes name)
 {
-    static const char *const prefixes[] = {"follower.replication.", "leader.replication.",
-                                           "min.insync.replicas",   "unclean.leader.",
-                                           "local.retention.",      "remote.",
-                                           "weir.remote.",          "weir.durability"};
+    static const char *const prefixes[] = {
+        "follower.replication.", "leader.replication.", "min.insync.replicas",
+        "unclean.leader.",       "local.retention.",    "remote.",
+        "weir.remote.",          "weir.durability",     "weir.replay."};
 
     for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         if (bytes_starts_with(name, bytes_of(prefixes[i]))) {

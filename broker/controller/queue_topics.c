@@ -26,6 +26,10 @@ struct bytes queue_topic_check_configs(const struct image *image, struct bytes t
             !image_allows(image, FEATURE_LEVEL_5)) {
             return BYTES("weir.dead.letters.protect is not available yet: " FEATURE_LEVEL_ADVICE);
         }
+        if (topic_config_find(next.at[i].key) == TOPIC_CONFIG_WEIR_REPLAY_UNTIL_MS &&
+            !image_allows(image, FEATURE_LEVEL_8)) {
+            return BYTES("weir.replay.until.ms is not available yet: " FEATURE_LEVEL_ADVICE);
+        }
     }
     return queue_limits_check(image, next);
 }

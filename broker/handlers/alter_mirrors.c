@@ -11,6 +11,7 @@
 #include "broker/links/link_change.h"
 #include "broker/links/link_rewind.h"
 #include "broker/links/link_truncation.h"
+#include "broker/links/unread_failover.h"
 #include "broker/security/owner.h"
 
 enum action {
@@ -108,6 +109,9 @@ static enum mirror_state apply(const struct alteration *a, struct mirror_record 
     }
     if (a->action == FAIL_OVER && mirror_partition_offsets(&mirror, 0).end_offset >= 0) {
         mirror.partitions.len = 0; /* a reversal stored the other cluster's end offsets here */
+    }
+    if (a->action == FAIL_OVER) {
+        unread_failover_protect(a->metadata, a->link, &mirror);
     }
     mirror.state = (int8_t)target;
     mirror.state_ms = a->now_ms;
@@ -344,6 +348,7 @@ static void alter_all(struct alteration *a, struct alter_mirrors_response *out)
         }
         struct alter_mirrors_response_topic *result = &out->topics.at[out->topics.len];
         alter_mirror(a, mirror, result);
+        topic = image_topic_at(draft, i); /* a new setting replaces it */
         if (access_visible(a->rq, ACL_DESCRIBE, ACL_TOPIC, topic->name)) {
             result->name = arena_copy(a->rq->arena, topic->name);
             out->topics.len++;

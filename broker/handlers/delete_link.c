@@ -7,7 +7,19 @@
 
 #include "broker/links/link_change.h"
 #include "broker/links/link_truncation.h"
+#include "broker/links/unread_failover.h"
 #include "broker/metadata/id_skip.h"
+
+static void protect_groups(struct metadata *m, const struct link_record *link)
+{
+    for (int32_t i = 0; i < image_record_count(metadata_draft(m), RECORDS_MIRROR); i++) {
+        const struct mirror_record *mirror = image_record_at(metadata_draft(m), RECORDS_MIRROR, i);
+
+        if (uuid_equal(mirror->link_id, link->link_id)) {
+            unread_failover_protect(m, link, mirror);
+        }
+    }
+}
 
 static void decide_delete_link(struct metadata *m, struct link_change *c)
 {
@@ -35,6 +47,7 @@ static void decide_delete_link(struct metadata *m, struct link_change *c)
                                         mirrors));
     } else if (link_change_is_settled(m, c, link) &&
                (mirrors == 0 || link_change_is_applied(m, c, link))) {
+        protect_groups(m, link);
         metadata_store_old_reservations(m);
         metadata_put_record(m, &remove_link_record_message,
                             &(struct remove_link_record){.name = link->name});

@@ -4,7 +4,9 @@
  */
 #include "broker/image/unread_links.h"
 
+#include "broker/image/config_view.h"
 #include "broker/image/link_checkpoints.h"
+#include "protocol/first_offsets.h"
 #include "protocol/link_notes.h"
 
 bool image_link_is_unread(const struct image *image, struct uuid link_id)
@@ -21,4 +23,13 @@ bool image_link_is_unread(const struct image *image, struct uuid link_id)
         }
     }
     return link->failover_notes.len == 0;
+}
+
+int64_t topic_replay_until_ms(const struct image_topic *t)
+{
+    const struct bytes text =
+        own_config((struct own_configs){t->configs, t->config_count}, BYTES(FIRST_OFFSET_SETTING));
+    int64_t ms;
+
+    return text.at != NULL && bytes_to_i64(bytes_trim(text), &ms) == OK ? ms : 0;
 }

@@ -4,6 +4,7 @@
  */
 #include "tools/apply/live.h"
 
+#include "protocol/first_offsets.h"
 #include "schema/describe_client_quotas.h"
 #include "schema/describe_user_scram_credentials.h"
 #include "schema/list_partition_reassignments.h"
@@ -155,7 +156,8 @@ int live_load_queue(struct cli *c, const struct live *live, struct live_group *g
 
 bool live_is_transient(struct bytes setting)
 {
-    return bytes_ends_with(setting, BYTES(".replication.throttled.replicas"));
+    return bytes_ends_with(setting, BYTES(".replication.throttled.replicas")) ||
+           bytes_equal(setting, BYTES(FIRST_OFFSET_SETTING));
 }
 
 int live_describe(struct cli *c, struct arena *arena, const struct describe_configs_request *rq,

@@ -65,7 +65,7 @@ int live_load_quotas(struct cli *c, struct live *live);
 /* Sends DescribeConfigs, and fails unless every resource has a result, in the order of the request. */
 int live_describe(struct cli *c, struct arena *arena, const struct describe_configs_request *rq,
                   struct describe_configs_response *rs);
-/* True for the replication throttles, which reassignments set and remove. */
+/* True for the replication throttles, which reassignments set and remove, and for the setting that a failover adds. */
 bool live_is_transient(struct bytes setting);
 /* True for the names of groups that belong to SQS, SNS or a redrive. */
 bool live_is_reserved_group(struct bytes name);

@@ -52,6 +52,7 @@ static const struct rule {
     {"weir.queue.depth.max.bytes", LOWERED_DEPTH, DROPS, NULL},
     {"weir.queue.overflow", CHANGED, DROPS, "refuse"},
     {"weir.queue.unused.ms", LOWERED, "delete the topic", NULL},
+    {"weir.replay.until.ms", CHANGED, "make new groups skip or replay records", NULL},
     {"weir.retention.from", CHANGED, DELETES, "append"},
     {"weir.share.attempts", CHANGED, DROPS, "unlimited"},
     {"weir.share.attempts.max", LOWERED_OVERRIDE, DROPS, NULL},

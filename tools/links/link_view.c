@@ -15,6 +15,7 @@ enum {
     LEVEL_WITH_LINKS = 3,
     LEVEL_WITH_TRUNCATION = 5,
     LEVEL_WITH_FIRST_OFFSETS = 5,
+    LEVEL_WITH_REPLAY = 8,
     LEVEL_WITH_CHECKPOINTS = 7
 };
 
@@ -59,6 +60,13 @@ enum err link_has_first_offsets(struct cli *c, bool *out)
     bool may_follow;
 
     return ask_level(c, LEVEL_WITH_FIRST_OFFSETS, out, &may_follow);
+}
+
+enum err link_can_replay(struct cli *c, bool *out)
+{
+    bool may_follow;
+
+    return ask_level(c, LEVEL_WITH_REPLAY, out, &may_follow);
 }
 
 enum err link_is_supported(struct cli *c, bool *out)

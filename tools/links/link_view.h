@@ -16,6 +16,8 @@ enum err link_can_truncate(struct cli *c, bool *out);
 enum err link_has_checkpoints(struct cli *c, bool *out);
 /* Sets *out to whether the feature level ensures that all nodes know protocol/first_offsets.h. */
 enum err link_has_first_offsets(struct cli *c, bool *out);
+/* Sets *out if a failover can set FIRST_OFFSET_SETTING (protocol/first_offsets.h). */
+enum err link_can_replay(struct cli *c, bool *out);
 /* Connects, and fails unless the cluster supports links. It waits for a cluster that has just started. */
 int link_connect(struct cli *c);
 

@@ -8,7 +8,7 @@
 
 #define FAILOVER_NEW_GROUPS                                                                       \
     "a running group reads from the start where it had no commit; one that began after the link " \
-    "last read the groups, or that only version 0.2.0 has seen, starts where its reset "          \
+    "last read the groups starts where its reset "                                                \
     "policy says, and 'latest' skips records"
 
 /* `weir link failover --consistent`. A run that follows an interrupted one continues it. */

@@ -4,6 +4,7 @@
  */
 #include "tools/links/uncommitted_groups.h"
 
+#include "protocol/first_offsets.h"
 #include "protocol/link_notes.h"
 
 enum { READING_WAIT_MS = 20000, READING_POLL_MS = 500 };
@@ -34,24 +35,46 @@ static struct bytes obstacle_of(const struct cli *c,
     return unread;
 }
 
+static void warn_unread(struct cli *c, struct bytes note)
+{
+    bool replays;
+
+    if (link_can_replay(c, &replays) != OK || !replays) {
+        cli_note(c, "warning: %.*s Start the consumers with auto.offset.reset=earliest.",
+                 BYTES_ARG(note));
+        return;
+    }
+    cli_note(c,
+             "warning: the link cannot tell which groups lack a commit, so after the failover "
+             "every group reads these topics from the start where it has none\n  once your "
+             "consumers have started, end that with 'weir config unset --topic "
+             "TOPIC " FIRST_OFFSET_SETTING "'");
+}
+
 int link_check_uncommitted_groups(struct cli *c)
 {
     struct describe_links_response rs;
 
-    if (cli_has(c, CLI_OPT_FORCE) || link_query(c, c->arena, c->arguments[0], true, &rs) != OK ||
-        rs.links.len != 1) {
+    if (link_query(c, c->arena, c->arguments[0], true, &rs) != OK || rs.links.len != 1) {
         return CLI_OK;
     }
     struct describe_links_response_link *link = rs.links.at;
 
+    if (cli_has(c, CLI_OPT_FORCE)) {
+        const struct bytes note = cli_plain(c->arena, obstacle_of(c, link));
+
+        if (bytes_starts_with(note, BYTES(LINK_NOTE_UNREAD))) {
+            warn_unread(c, note);
+        }
+        return CLI_OK;
+    }
     for (int ms = 0; obstacle_of(c, link).len > 0; ms += READING_POLL_MS) {
         if (c->embedding != NULL || ms >= READING_WAIT_MS || link->paused ||
             bytes_equal(link->state, BYTES("unreachable"))) {
             const struct bytes why = cli_plain(c->arena, obstacle_of(c, link));
 
             if (!link_note_stops_failover(why)) {
-                cli_note(c, "warning: %.*s Start the consumers with auto.offset.reset=earliest.",
-                         BYTES_ARG(why));
+                warn_unread(c, why);
                 return CLI_OK;
             }
             return cli_fail(c, CLI_REFUSED,

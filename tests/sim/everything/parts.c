@@ -16,7 +16,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     spills_part, memory_part, moves_part, connections_part;
 extern const struct part applied_file_part;
 extern const struct part unused_queues_part, letters_part;
-extern const struct part standby_part;
+extern const struct part standby_part, replay_part;
 extern const struct part checkpoints_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
@@ -73,6 +73,7 @@ const struct part_row part_rows[] = {
     {.name = "validation",     .percent = 25,  .part = &validation_part, .excludes = "level_0"},
     {.name = "links",          .percent = 25,  .part = &links_part, .excludes = "level_0"},
     {.name = "standby",        .percent = 20,  .part = &standby_part, .excludes = "level_0"},
+    {.name = "replay",         .percent = 15,  .part = &replay_part, .excludes = "level_0"},
     {.name = "reassignments",  .percent = 30,  .part = &reassignments_part},
     {.name = "tie_breaks",     .percent = 40,  .needs = "reassignments"},
     {.name = "fetch_memory",   .percent = 25,  .part = &fetch_memory_part},

@@ -77,12 +77,19 @@ bool run_failover(struct estate *e)
     }
     site_power_off(e->primary, SITE_ALL);
     sim_net_heal_all(e->sim);
-    if (has_newcomer) {
+    const bool upgrades = e->is_level_4 && draw_option(e->run, "late_upgrade", 30);
+
+    if (upgrades) {
+        newcomer_upgrade_too_late(e);
+    } else if (has_newcomer) {
         newcomer_prepare_failover(e, &newcomer);
     }
     shell_step(e, e->standby, "link failover dr --yes");
     if (has_newcomer) {
         newcomer_check(e, &newcomer);
+    }
+    if (upgrades) {
+        newcomer_check_unknown(e);
     }
     struct site *old = standby_take_over(e);
 

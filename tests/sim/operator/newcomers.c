@@ -14,9 +14,9 @@
 
 enum { JOINS = 0, LEAVES = -1 };
 
-static bool send_heartbeat(struct estate *e, const char *group, int32_t epoch)
+static bool send_heartbeat(const struct site *s, const char *group, int32_t epoch)
 {
-    struct script_client *c = e->primary->client;
+    struct script_client *c = s->client;
     struct bytes topic = bytes_of(topic_names[PLAIN]);
     struct consumer_group_heartbeat_request in;
     struct consumer_group_heartbeat_response out;
@@ -59,12 +59,13 @@ struct newcomer newcomer_add(struct estate *e, bool leaves)
 
     (void)snprintf(n.group, sizeof(n.group), "newcomers-%" PRIu64, sim_now(e->sim));
     apps_must_work(e);
-    while (!send_heartbeat(e, n.group, JOINS) || fetch_offsets(e, &n).len < e->partition_count) {
+    while (!send_heartbeat(e->primary, n.group, JOINS) ||
+           fetch_offsets(e, &n).len < e->partition_count) {
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "a group without a commit gets no offset");
         estate_sleep(e, 500);
     }
     if (leaves) {
-        (void)send_heartbeat(e, n.group, LEAVES);
+        (void)send_heartbeat(e->primary, n.group, LEAVES);
     }
     return n;
 }
@@ -139,4 +140,59 @@ void newcomer_prepare_failover(struct estate *e, const struct newcomer *n)
                        "a failover accepts an offset that a trim has passed");
     }
     newcomer_check(e, n);
+}
+
+void newcomer_upgrade_too_late(struct estate *e)
+{
+    struct site *const sites[] = {e->primary, e->standby};
+
+    site_power_off(e->standby, SITE_ALL);
+    for (size_t s = 0; s < COUNT_OF(sites); s++) {
+        for (int i = 0; i < sites[s]->stage.count; i++) {
+            cluster_stage_configure(&sites[s]->stage, i, "weir.feature.level.max", "-1");
+        }
+    }
+    site_power_on(e->standby, SITE_ALL);
+    e->is_level_4 = false;
+    for (const uint64_t end_us = sim_now(e->sim) + PATIENCE_US; !follow_advice(e);
+         estate_sleep(e, 500)) {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "the upgrade does not end the refusal");
+    }
+}
+
+/* Fetches one offset as a consumer does. Returns false after an error. */
+static bool fetch_offset(struct script_client *c, const char *group, int32_t partition,
+                         int64_t *offset)
+{
+    struct offset_fetch_request_group_topic topic = {.name = bytes_of(topic_names[PLAIN]),
+                                                     .partition_indexes = {&partition, 1}};
+    struct offset_fetch_request_group one = {
+        .group_id = bytes_of(group), .member_epoch = -1, .topics = {&topic, 1}};
+    const struct offset_fetch_request in = {.groups = {&one, 1}};
+    struct offset_fetch_response out;
+
+    topic.topic_id = script_topic_id(c, topic_names[PLAIN]);
+    if (!script_try(c, script_try_coordinator(c, 0, one.group_id), API_OFFSET_FETCH, &in, &out) ||
+        out.groups.at->error_code != KAFKA_NONE) {
+        return false;
+    }
+    *offset = out.groups.at->topics.at->partitions.at->committed_offset;
+    return out.groups.at->topics.at->partitions.at->error_code == KAFKA_NONE;
+}
+
+void newcomer_check_unknown(struct estate *e)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+
+    for (int32_t p = 0; p < e->partition_count; p++) {
+        int64_t offset;
+
+        while (!send_heartbeat(e->standby, "unknown", JOINS) ||
+               !fetch_offset(e->standby->client, "unknown", p, &offset)) {
+            SCENARIO_CHECK(sim_now(e->sim) < end_us, "an unknown group cannot fetch its offsets");
+            estate_sleep(e, 100);
+        }
+        SCENARIO_CHECK(offset >= 0, "a failover leaves an unknown group to its reset policy");
+    }
+    (void)send_heartbeat(e->standby, "unknown", LEAVES);
 }

@@ -8,6 +8,7 @@
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/coordinators/groups/offsets/offsets_replay.h"
 #include "broker/image/backup_restore.h"
 #include "broker/image/leaders.h"
 #include "broker/security/authorizer.h"
@@ -19,8 +20,9 @@ struct offsets_fetch {
     struct groups *g;
     const struct coordinator_call *call;
     struct arena *arena;
-    struct group *group; /* NULL: not there */
-    struct bytes id;     /* of it, asked for */
+    struct group *group;  /* NULL: not there */
+    struct bytes id;      /* of it, asked for */
+    size_t written_bytes; /* see offsets_replay.h */
     bool by_id;
     bool has_unchecked; /* see offsets_rewind.h */
     bool stable;        /* nothing of a partition for which a transaction has something */
@@ -59,6 +61,8 @@ static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_requ
                          const struct image_topic *t, enum kafka_error error,
                          struct offset_fetch_response_group_topic *out)
 {
+    const bool replays = offsets_replay_applies(f->g, f->group, t);
+
     out->name = in->name;
     out->topic_id = in->topic_id;
     out->partitions =
@@ -80,7 +84,13 @@ static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_requ
             o = NULL;
         }
         /* The restore may still bring an offset, and without one the consumer would reset its position. */
-        f->has_unchecked |= t != NULL && image_is_restoring_topic(groups_image(f->g), t->id);
+        if (t != NULL && image_is_restoring_topic(groups_image(f->g), t->id)) {
+            f->has_unchecked = true;
+        } else if (t != NULL && replays && o == NULL && p->partition_index >= 0 &&
+                   p->partition_index < t->partition_count) {
+            offsets_replay_mark(f->g, f->group, t, p->partition_index, &f->written_bytes);
+            f->has_unchecked = true;
+        }
         f->has_unchecked |= offsets_is_unchecked(f->g, t, o);
         answer_stable(f, f->by_id && t != NULL ? t->name : in->name, o, p);
     }
