@@ -6,7 +6,8 @@
  *          each new controller.
  * LOST     A replica on a lost disk may have voted and acknowledged entries. An empty replica with the same id could contradict those
  *          votes and acknowledgements, so it gets a new id and joins as a new member. If the lost replica was the partition's only
- *          one, no such conflict is possible. That replica keeps its id and starts empty.
+ *          one, no such conflict is possible. That replica keeps its id and starts empty. A replica that a reassignment removes
+ *          needs a new id too, because it is a voter until the reassignment ends.
  * FAILURE  A rejected registration is retried, quickly at first and then every RETRY_US. The reason is logged.
  * OWNER    Core 0.
  */
@@ -18,6 +19,7 @@
 #include "broker/config/config.h"
 #include "broker/config/log_dirs.h"
 #include "broker/controller/controller_call.h"
+#include "broker/controller/reassignment.h"
 #include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_identity.h"
@@ -49,23 +51,28 @@ static bool is_reachable(const struct image_broker *b)
     return b->endpoint_count > 0;
 }
 
-void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
-                                int32_t partition, int32_t broker)
+/* A replica that is leaving keeps its role, and is renewed only with `includes_leaving`. */
+static void renew_replica(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                          int32_t broker, bool includes_leaving)
 {
     struct image_partition now = topic->partitions[partition];
     struct image_membership memberships[PARTITION_REPLICA_COUNT_MAX];
     bool has = false;
 
     for (int32_t i = 0; i < MIN(now.replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
-        bool joins = image_replica_joins(&now, i), leaves = image_replica_leaves(&now, i);
-        bool lost = now.replicas[i] == broker && (joins || !leaves);
-        memberships[i] = (struct image_membership){
-            .nonce = lost ? (uint32_t)env_random(metadata_core(m)->env) | 1
-                          : replica_nonce(image_replica_id(&now, i)),
-            .unfinished = !lost && now.memberships != NULL && now.memberships[i].unfinished,
-            .joins = lost || joins,
-            .leaves = leaves || (lost && !joins)};
-        has = has || lost;
+        const bool stays = !reassignment_removes(&now, i);
+
+        memberships[i] =
+            now.memberships == NULL ? (struct image_membership){0} : now.memberships[i];
+        if (now.replicas[i] != broker || (!stays && !includes_leaving)) {
+            continue;
+        }
+        if (stays) {
+            memberships[i] =
+                (struct image_membership){.joins = true, .leaves = !reassignment_adds(&now, i)};
+        }
+        memberships[i].nonce = (uint32_t)env_random(metadata_core(m)->env) | 1;
+        has = true;
     }
     if (has && now.replica_count > 1 && now.replica_count <= PARTITION_REPLICA_COUNT_MAX) {
         now.memberships = memberships;
@@ -73,14 +80,30 @@ void registration_renew_replica(struct metadata *m, const struct image_topic *to
     }
 }
 
-static void renew_replicas(struct metadata *m, int32_t broker)
+void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
+                                int32_t partition, int32_t broker)
+{
+    renew_replica(m, topic, partition, broker, false);
+}
+
+static bool is_sole_original(const struct image_partition *p, int32_t broker)
+{
+    int32_t originals[PARTITION_REPLICA_COUNT_MAX];
+
+    return reassignment_previous(p, originals) == 1 && originals[0] == broker;
+}
+
+/* A node that keeps some disks opens a missing log as offline, so it may keep the replicas that a reassignment is copying from. */
+static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
 {
     const struct image *draft = metadata_draft(m);
 
     for (int32_t i = 0; i < image_topic_count(draft); i++) {
         const struct image_topic *topic = image_topic_at(draft, i);
         for (int32_t j = 0; j < topic->partition_count; j++) {
-            registration_renew_replica(m, topic, j, broker);
+            if (!keeps_disks || !is_sole_original(&topic->partitions[j], broker)) {
+                renew_replica(m, topic, j, broker, !keeps_disks);
+            }
         }
     }
 }
@@ -172,7 +195,7 @@ static void decide_registration(struct metadata *m, struct metadata_change *chan
     r->broker.fenced = !peers_is_alive(metadata_core(m), r->broker.id);
     r->broker.epoch = metadata_put_broker(m, &r->broker);
     if (lost) {
-        renew_replicas(m, r->broker.id);
+        renew_replicas(m, r->broker.id, !uuid_is_zero(r->former));
     }
 }
 

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/core/module.h"
 #include "broker/core/node.h"
+#include "broker/image/provisional.h"
 #include "broker/image/restored_topics.h"
 #include "broker/partition/append.h"
 #include "broker/partition/fetch_part.h"
@@ -153,9 +154,16 @@ const struct machine_kind *partition_machine_kind(const struct node *n, struct b
     return NULL;
 }
 
-/* Its name, and those that the partition began with, which have no nonce, until a change of members was told to the controller:
- * that raises the epoch. A replica that finds no log after that waits for its leader. One that takes the place of a lost disk
- * joins and leaves: the lost one was among the first. */
+/* True if the replica's node had one of the partition's first replicas, whose nonce is 0. A lost disk changes the nonce. */
+static bool is_initial(const struct image_partition *p, int32_t at)
+{
+    return replica_nonce(image_replica_id(p, at)) == 0 ||
+           (image_replica_joins(p, at) && image_replica_leaves(p, at)) ||
+           (!replica_is_provisional(p, at) && p->takeover.forced_term == 0);
+}
+
+/* Sets this replica's id, and the initial members. The first completed reassignment raises the leader epoch. After that, a replica
+ * without a log waits for its leader. */
 static void name_replicas(const struct core *c, const struct image_partition *p,
                           struct replica_config *out, uint64_t members[RAFT_MEMBER_MAX])
 {
@@ -164,8 +172,7 @@ static void name_replicas(const struct core *c, const struct image_partition *p,
     out->has_others = p->replica_count > 1;
     for (int32_t i = 0; i < MIN(p->replica_count, RAFT_MEMBER_MAX); i++) {
         out->id = p->replicas[i] == c->node->broker_id ? image_replica_id(p, i) : out->id;
-        bool replaces = image_replica_joins(p, i) && image_replica_leaves(p, i);
-        if (p->leader_epoch == 0 && (replaces || replica_nonce(image_replica_id(p, i)) == 0)) {
+        if (p->leader_epoch == 0 && is_initial(p, i)) {
             members[out->member_count++] = replica_id_make(p->replicas[i], 0);
         }
     }

@@ -13,7 +13,8 @@ from pathlib import Path
 import releases
 from ask import Client, Refused, patiently
 from batch import batch
-from cluster import Cluster, create, wait_for_replicas
+from cli import attempt
+from cluster import Cluster, create, on_leader, wait_for_replicas
 from disk.mounted import EXT4, Disk, inside
 from log_dirs_test import (
     PARTITIONS,
@@ -179,6 +180,37 @@ def a_cluster_node_loses_its_metadata_disk():
         assert ends(node) == [0 if p in lost else 3 for p in range(PARTITIONS)]
 
 
+def a_sole_replica_outlives_the_metadata_disk_during_a_reassignment():
+    for target in [1, 3], [3]:
+        cluster = Cluster()
+        node, other, absent = cluster.members
+        use(node, "data", "a")
+        with cluster:
+            create(cluster, "copied")
+            wait_for_replicas(cluster, "copied", 3)
+            until(lambda other=other: attempt(other.at, "cluster", "health").returncode == 0)
+            with Client(node.at) as client:
+                client.call("create_topics", 7, timeout_ms=30000, topics=[{
+                    "name": "t", "num_partitions": -1, "replication_factor": -1,
+                    "assignments": [{"partition_index": p, "broker_ids": [1]} for p in range(PARTITIONS)]}])
+                for partition in range(PARTITIONS):
+                    patiently(client.produce, "t", partition, batch(3))
+                kept = placed(node, "t")["a"]
+                absent.stop()
+                moves = [{"name": "t", "partitions": [{"partition_index": p, "replicas": target} for p in range(PARTITIONS)]}]
+                until(lambda client=client, moves=moves: client.call(
+                    "alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
+            node.end(signal.SIGKILL)
+            absent.start()
+            Path(node.data, "new").mkdir()
+            Path(node.data, "new/new-disk").touch()
+            use(node, "new", "a")
+            node.start()
+            for partition in kept:
+                assert on_leader(cluster, lambda client, partition=partition: client.end_of("t", partition)) == 3
+            assert recover(node, "--force", "--yes") == dict.fromkeys(set(range(PARTITIONS)) - set(kept), "recovered")
+
+
 @contextlib.contextmanager
 def frozen(disk):
     """A process cannot finish exiting while one of its threads waits for this disk."""
@@ -245,6 +277,7 @@ def main():
             tests.test(test, node)
     tests.test(the_object_store_keeps_what_an_offline_disk_had)
     tests.test(a_cluster_node_loses_its_metadata_disk)
+    tests.test(a_sole_replica_outlives_the_metadata_disk_during_a_reassignment)
     tests.end()
 
 

@@ -1,6 +1,6 @@
 /* tests/sim/empty_node_scenario.c: a broker loses its disk, and takes a long time to rejoin.
  *
- * PROMISE  Meanwhile no reassignment makes a partition depend on it.
+ * PROMISE  Meanwhile no reassignment makes a partition depend on it. It does not vote for the replicas that it had.
  *          It has no ACLs, so it neither allows nor denies a request. Clients treat a denial as final, and try another broker only
  *          if the connection closes. Likewise it does not report share groups as unsupported, and sends no responses at shutdown.
  */
@@ -146,5 +146,57 @@ SCENARIO(a_reassignment_waits_for_a_replica_that_was_lost_a_moment_ago, SIM_FEW_
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                    "the reassignment does not end");
     cluster_stage_check(&s);
+    script_client_end(c);
+}
+
+static void power_off(struct cluster_stage *s, int broker)
+{
+    sim_node_power_off(s->brokers[broker].machine);
+    cluster_stage_down(s, broker);
+}
+
+static void power_on(struct cluster_stage *s, int broker)
+{
+    (void)sim_node_restart(s->brokers[broker].machine);
+    (void)cluster_stage_up(s, broker);
+}
+
+/* Under its old id, the empty replica would elect the one that has missed a record. */
+SCENARIO(a_leaving_replica_does_not_vote_after_losing_its_disk, SIM_FEW_SEEDS)
+{
+    enum { COMPLETE, BEHIND, LEAVING };
+    struct cluster_stage s = {.run = run, .count = CLUSTER_VOTERS_MAX, .replicas = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    struct script_topic t = {
+        .name = "moving", .partitions = 1, .brokers = {COMPLETE, BEHIND, LEAVING}, .replicas = 3};
+    const struct script_batch batch = {.topic = t.name, .acks = -1, .value_bytes = 1, .records = 1};
+
+    script_create(c, &t);
+    power_off(&s, BEHIND);
+    sim_run_for(run->sim, 2 * MISSED_US);
+    SCENARIO_CHECK(script_produce(c, script_leader(c, t.name, 0), &batch).error == KAFKA_NONE,
+                   "two of three replicas accept no record");
+    t.replicas = 2;
+    script_reassign(c, &t);
+    power_off(&s, COMPLETE);
+    power_off(&s, LEAVING);
+    sim_disk_wipe(sim_node_disk(s.brokers[LEAVING].machine));
+    power_on(&s, BEHIND);
+    power_on(&s, LEAVING);
+    sim_run_for(run->sim, 5 * MISSED_US);
+    SCENARIO_CHECK(script_replica(c, LEAVING, t.name, 0) != NULL, "the empty node does not join");
+    SCENARIO_CHECK(script_serving(c, t.name, 0) < 0, "a replica without the record leads");
+    if (run->seed % 2 == 0) {
+        t.replicas = 3;
+        script_reassign(c, &t);
+    }
+    power_on(&s, COMPLETE);
+    sim_run_for(run->sim, 5 * MISSED_US);
+    const struct metadata_response_partition p = script_describe(c, COMPLETE, t.name, 0);
+
+    SCENARIO_CHECK(p.replica_nodes.len == t.replicas && p.isr_nodes.len == t.replicas,
+                   "the reassignment does not end");
+    SCENARIO_CHECK(script_produce(c, script_leader(c, t.name, 0), &batch).offset == 1,
+                   "the record is lost");
     script_client_end(c);
 }
