@@ -26,16 +26,17 @@
     "use " LINK_FORCE_ADVICE ", and start the consumers with auto.offset.reset=earliest."
 
 /* Why the controller or the command refuses a failover below feature level 5. The first two take a broker id. */
-#define LINK_OLD_BROKER                                                                          \
-    "Broker %d still runs version 0.2.0, so groups without a commit could skip records. If the " \
-    "source is running, upgrade all brokers first."
+#define LINK_OLD_BROKER                                                                   \
+    "Broker %d still runs version 0.2.0, so groups without a commit could skip records. " \
+    "Finish the upgrade first."
 #define LINK_SILENT_BROKER                                                                         \
     "Broker %d does not report its version. If that is 0.2.0, groups without a commit could skip " \
     "records. See `weir cluster health`, and try again."
-#define LINK_UNREAD_IN_UPGRADE                                                            \
-    LINK_NOTE_UNREAD                                                                      \
-    " and could skip records, because it has not read them since it restarted during an " \
-    "upgrade. If the source is running, see `weir link status` and try again."
+#define LINK_UNREAD_IN_UPGRADE                                                                   \
+    LINK_NOTE_UNREAD                                                                             \
+    " and could skip records, because it has not read them since it restarted during an "        \
+    "upgrade. If the source is running, see `weir link status` and try again. Otherwise finish " \
+    "the upgrade first, and unset weir.feature.level.max."
 
 static inline bool link_note_stops_failover(struct bytes note)
 {

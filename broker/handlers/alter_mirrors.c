@@ -211,6 +211,7 @@ static void reverse_topic(struct alteration *a, const struct image_topic *topic,
     }
     if (!a->rq->arena->exhausted) {
         link_put_mirror(a->metadata, mirror);
+        unread_failover_end(a->metadata, topic);
     }
     out->state = bytes_of(mirror_state_name(MIRROR_REVERSING));
 }
@@ -348,7 +349,6 @@ static void alter_all(struct alteration *a, struct alter_mirrors_response *out)
         }
         struct alter_mirrors_response_topic *result = &out->topics.at[out->topics.len];
         alter_mirror(a, mirror, result);
-        topic = image_topic_at(draft, i); /* a new setting replaces it */
         if (access_visible(a->rq, ACL_DESCRIBE, ACL_TOPIC, topic->name)) {
             result->name = arena_copy(a->rq->arena, topic->name);
             out->topics.len++;

@@ -1,10 +1,12 @@
 /* broker/handlers/offset_fetch.c: OffsetFetch (KIP-709): to the coordinators of the groups, one after the other
  * (broker/coordinators/groups/offsets/offsets_fetch.c).
  *
- * FAILURE  From version 8 on each group has an error; in 2 to 7 the answer has one; in version 1 each partition.
+ * FAILURE  From version 8 on each group has an error; in 2 to 7 the response has one; in version 1 each partition. Up to version 7
+ *          the partitions repeat a coordinator's error, because aiokafka takes a missing partition for a missing commit.
  */
 #include "schema/offset_fetch.h"
 #include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/replay_starts.h"
 #include "broker/handlers/handler.h"
 
 enum { ERROR_FROM = 2, GROUPS_FROM = 8, IDS_FROM = 10, OFFSET_NONE = -1 };
@@ -48,6 +50,10 @@ static void refuse_offset_fetch(struct coordinator_call *c, enum kafka_error err
     } else if (c->version < GROUPS_FROM) {
         out->topics.len = 0;
         out->error_code = error;
+        if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS || error == KAFKA_NOT_COORDINATOR ||
+            error == KAFKA_COORDINATOR_NOT_AVAILABLE) {
+            refuse_partitions(c, error);
+        }
     } else {
         out->groups.at[c->at].group_id = in->groups.at[c->at].group_id;
         out->groups.at[c->at].topics.len = 0;
@@ -93,5 +99,6 @@ void handle_offset_fetch(struct request *rq, const struct offset_fetch_request *
     r->key_of = group_of_offset_fetch;
     r->refuse = refuse_offset_fetch;
     r->authorize = authorize;
+    r->done = replay_starts_fill;
     coordinator_request_start(r);
 }

@@ -34,3 +34,11 @@ void unread_failover_protect(struct metadata *m, const struct link_record *link,
     metadata_put_config(m, RESOURCE_TOPIC, topic->name,
                         &(struct image_config){BYTES(FIRST_OFFSET_SETTING), bytes_of(until)});
 }
+
+void unread_failover_end(struct metadata *m, const struct image_topic *topic)
+{
+    if (topic_replay_until_ms(topic) > 0) {
+        metadata_put_config(m, RESOURCE_TOPIC, topic->name,
+                            &(struct image_config){BYTES(FIRST_OFFSET_SETTING), BYTES_NULL});
+    }
+}

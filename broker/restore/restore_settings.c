@@ -23,8 +23,9 @@ static struct bytes value_in(struct saved_topics_configs configs, struct bytes n
 
 static bool is_dropped(const struct restore_plan *p, struct bytes name)
 {
-    static const char *const not_in_copies[] = {"remote.", "weir.queue", "weir.dead.",
-                                                "errors.", "confluent.", "weir.schema."};
+    static const char *const not_in_copies[] = {"remote.",     "weir.queue", "weir.dead.",
+                                                "errors.",     "confluent.", "weir.schema.",
+                                                "weir.replay."};
 
     for (size_t i = 0; restore_plan_is_copy(p) && i < COUNT_OF(not_in_copies); i++) {
         if (bytes_starts_with(name, bytes_of(not_in_copies[i]))) {

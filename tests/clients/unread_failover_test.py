@@ -5,13 +5,15 @@ import pathlib
 import time
 
 from ask import Client
-from cli import REFUSED, retry, weir
+from cli import REFUSED, retry, rows, weir
+from cluster import Cluster
 from failover_checks_test import FAILOVER, await_round, link, restart
 from first_offsets_test import DELETE
 from links import SMALL, small_node, values
 from node import WEIR, Node, Tests, until
 from releases import LAST, LAST_LEVEL
 from standby_limits_test import join
+from standby_test import switch
 
 SETTING = "weir.replay.until.ms"
 WEEK_S = 7 * 24 * 3600
@@ -49,12 +51,14 @@ def deadline_ms(node, topic="orders"):
     return next((int(setting["value"]) for setting in settings if setting["name"] == SETTING), None)
 
 
-def fetch(node, group, topic, partitions=(0,)):
-    def attempt():
-        with Client(node.at) as client:
-            response = client.call("offset_fetch", 7, group_id=group, topics=[{"name": topic, "partition_indexes": list(partitions)}])
-        return response["error_code"] == "NONE" and [p["committed_offset"] for p in response["topics"][0]["partitions"]]
-    return until(attempt)
+def ask_offsets(node, group, topic, partitions=(0,)):
+    with Client(node.at) as client:
+        return client.call("offset_fetch", 3, group_id=group, topics=[{"name": topic, "partition_indexes": list(partitions)}])
+
+
+def fetch(*arguments):
+    response = until(lambda: (found := ask_offsets(*arguments))["error_code"] == "NONE" and found)
+    return [p["committed_offset"] for p in response["topics"][0]["partitions"]]
 
 
 def every_kind_of_failover_protects_unknown_groups():
@@ -75,7 +79,7 @@ def the_operator_can_end_the_replay():
         weir(west.at, *FAILOVER)
         retry(west.at, "group", "seek", "placed", "--topic", "orders", "--to", "end", "--yes")
         assert read_as(west, "placed") == []
-        weir(west.at, "config", "unset", "--topic", "orders", SETTING)
+        weir(west.at, "topic", "alter", "orders", "other", "--unset", SETTING)
         weir(west.at, *FAILOVER)
         weir(west.at, *DELETE)
         assert read_as(west, "new") == []
@@ -90,14 +94,48 @@ def other_failovers_leave_new_groups_to_their_policy():
 
 def only_subscribed_groups_get_offsets():
     with small_node() as node:
-        retry(node.at, "topic", "create", "orders", "-p", "600", "-c", FOREVER)  # more than one request may write
+        retry(node.at, "topic", "create", "orders", "-p", "3", "-c", FOREVER)
         retry(node.at, "topic", "create", "other", "-c", FOREVER)
         retry(node.at, "group", "seek", "stopped", "--topic", "other", "--to", "end", "--yes")
         join(node, "orders")
         for group in "classic", "modern":
-            assert fetch(node, group, "orders", range(-1, 601)) == [-1, *[0] * 600, -1]
+            assert fetch(node, group, "orders", (-1, 2, 0, 2, 3)) == [-1, 0, 0, 0, -1]
             assert fetch(node, group, "other") == [-1]
         assert fetch(node, "stopped", "orders") == fetch(node, "missing", "orders") == [-1]
+
+
+def the_start_follows_a_trim():
+    with small_node() as node:
+        retry(node.at, "topic", "create", "orders", "-c", FOREVER)
+        retry(node.at, "produce", "orders", "trimmed", "unread")
+        assert read_as(node, "first") == ["trimmed", "unread"]
+        join(node, "orders")
+        assert fetch(node, "classic", "orders") == [0]
+        weir(node.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
+        groups = [{"group_id": group, "member_id": None, "member_epoch": -1, "topics": [{"name": "orders", "partition_indexes": [0]}]}
+                  for group in ("classic", "first", "modern")]
+        with Client(node.at) as client:
+            found = client.call("offset_fetch", 9, groups=groups)["groups"]
+        assert [group["topics"][0]["partitions"][0]["committed_offset"] for group in found] == [1, 2, 1]
+
+
+def each_partition_has_an_error_while_a_leader_or_the_coordinator_is_missing():
+    def errors(node):
+        response = ask_offsets(node, "classic", "orders", range(3))
+        return [response["error_code"], *(p["error_code"] for topic in response["topics"] for p in topic["partitions"])]
+
+    with Cluster().set(*SMALL, "offsets.topic.replication.factor=1") as cluster:
+        retry(cluster.at, "topic", "create", "probe", "-r", "3")
+        retry(cluster.at, "topic", "create", "orders", "-p", "3", "-r", "1", "-c", FOREVER)
+        retry(cluster.at, "group", "seek", "stopped", "--topic", "orders", "--to", "end", "--yes")
+        leader = rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"]
+        coordinator, other = cluster.members[leader - 1], cluster.members[leader % 3]
+        assert errors(other) == ["NOT_COORDINATOR"] * 4
+        join(coordinator, "orders")
+        other.stop()
+        assert errors(coordinator) == ["COORDINATOR_LOAD_IN_PROGRESS"] * 4
+        other.start()
+        assert fetch(coordinator, "classic", "orders", range(3)) == [0, 0, 0]
 
 
 def the_replay_ends_at_its_time():
@@ -105,6 +143,7 @@ def the_replay_ends_at_its_time():
         retry(node.at, "topic", "create", "orders", "-c", f"{SETTING}={int(time.time() - 1) * 1000}")
         retry(node.at, "produce", "orders", "old")
         assert read_as(node, "new") == []
+        weir(node.at, "topic", "alter", "orders", "-c", f"{SETTING}=7d", expect=REFUSED)
 
 
 def links_and_files_ignore_the_setting():
@@ -119,6 +158,16 @@ def links_and_files_ignore_the_setting():
         file.write_text(exported, encoding="utf-8")
         weir(east.at, "apply", str(file))
         assert deadline_ms(east) is not None
+        weir(east.at, "topic", "create", "similar", "--like", "orders")
+        assert deadline_ms(east, "similar") is None
+
+
+def a_reversal_removes_the_setting():
+    with small_node() as east, small_node() as west:
+        retry(east.at, "topic", "create", "orders", "-c", FOREVER)
+        link(west, east)
+        switch(east, west)
+        assert deadline_ms(east) is None
 
 
 def the_setting_needs_its_feature_level():
@@ -129,6 +178,9 @@ def the_setting_needs_its_feature_level():
 
 tests = Tests()
 tests.test(only_subscribed_groups_get_offsets)
+tests.test(the_start_follows_a_trim)
+tests.test(each_partition_has_an_error_while_a_leader_or_the_coordinator_is_missing)
+tests.test(a_reversal_removes_the_setting)
 tests.test(the_replay_ends_at_its_time)
 tests.test(links_and_files_ignore_the_setting)
 tests.test(the_setting_needs_its_feature_level)

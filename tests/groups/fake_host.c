@@ -285,19 +285,6 @@ void fake_topic_remove(struct fake_host *h, const char *name)
     take_image(h, e);
 }
 
-void fake_topic_set(struct fake_host *h, const char *name, const char *key, const char *value)
-{
-    const struct image_config config = {bytes_of(key), bytes_of(value)};
-    struct image_topic t = *image_topic_by_name(h->image, bytes_of(name));
-    struct image_edit *e = NULL;
-
-    t.configs = &config;
-    t.config_count = 1;
-    CHECK_OK(image_edit_new(h->image, &e));
-    image_edit_topic_put(e, &t);
-    take_image(h, e);
-}
-
 void fake_group_set(struct fake_host *h, const char *group, const char *key, const char *value)
 {
     const struct image_config config = {bytes_of(key), bytes_of(value)};

@@ -88,8 +88,6 @@ void fake_set(struct fake_host *h, const char *key, const char *value);
 /* Adds a topic, or gives it more partitions; the coordinator hears of it. */
 void fake_topic(struct fake_host *h, const char *name, int32_t partitions);
 void fake_topic_remove(struct fake_host *h, const char *name);
-/* Replaces the settings of a topic with this one. */
-void fake_topic_set(struct fake_host *h, const char *name, const char *key, const char *value);
 /* Replaces the settings of a group with this one. */
 void fake_group_set(struct fake_host *h, const char *group, const char *key, const char *value);
 struct uuid fake_topic_id(struct fake_host *h, const char *name);

@@ -4,7 +4,7 @@
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
 #include "schema/txn_offset_commit.h"
-#include "tests/groups/offsets_rig.h"
+#include "tests/groups/fake_host.h"
 
 enum { NOT_STABLE = -2 };
 
@@ -215,27 +215,5 @@ TEST(only_producers_that_know_them_get_the_errors_of_the_consumer_protocol)
     CHECK_EQ(commit_as_member(h, 5, epoch + 1), KAFKA_ILLEGAL_GENERATION);
     CHECK_EQ(commit_as_member(h, 6, epoch + 1), KAFKA_STALE_MEMBER_EPOCH);
     CHECK_EQ(commit_as_member(h, 5, epoch), KAFKA_NONE);
-    fake_host_end(h);
-}
-
-TEST(a_replay_waits_for_a_transaction_and_for_memory)
-{
-    struct fake_host *h = host_with_topic(arena);
-
-    fake_topic_set(h, "t", "weir.replay.until.ms", "9000000000000000");
-    CHECK_EQ(txn_commit(h, 9, 0, 10), KAFKA_NONE);
-    (void)rig_heartbeat(h, "g", 0, "t");
-    CHECK_EQ(rig_fetch_start(h, 8, "g", "t", 0)->refused, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    end(h, 9, true);
-    CHECK_EQ(fetched(h, 0, false), 10);
-
-    const int64_t end_offset = h->end_offset;
-
-    fake_memory_limit(h, 1);
-    CHECK_EQ(rig_fetch_start(h, 8, "g", "t", 1)->refused, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    CHECK_EQ(h->end_offset, end_offset);
-    fake_memory_limit(h, SIZE_MAX);
-    CHECK_EQ(rig_fetch_start(h, 8, "g", "t", 1)->refused, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    CHECK_EQ(h->end_offset, end_offset + 1);
     fake_host_end(h);
 }

@@ -6,6 +6,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "broker/config/config_value.h"
+#include "protocol/first_offsets.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
 #include "tools/admin/cluster.h"
@@ -196,10 +197,11 @@ static bool has_config(const struct create_topics_request_configs *configs, stru
     return false;
 }
 
-/* The lists of throttled replicas belong to a reassignment of the original. */
+/* The lists of throttled replicas belong to a reassignment of the original, and a replay belongs to its failover. */
 static bool is_copied(const struct describe_configs_response_config *config)
 {
     return config->config_source == CONFIGS_FROM_TOPIC && config->value.at != NULL &&
+           !bytes_equal(config->name, BYTES(FIRST_OFFSET_SETTING)) &&
            !bytes_equal(config->name, BYTES("leader.replication.throttled.replicas")) &&
            !bytes_equal(config->name, BYTES("follower.replication.throttled.replicas"));
 }

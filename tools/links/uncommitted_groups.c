@@ -45,10 +45,10 @@ static void warn_unread(struct cli *c, struct bytes note)
         return;
     }
     cli_note(c,
-             "warning: the link cannot tell which groups lack a commit, so after the failover "
-             "every group reads these topics from the start where it has none\n  once your "
-             "consumers have started, end that with 'weir config unset --topic "
-             "TOPIC " FIRST_OFFSET_SETTING "'");
+             "warning: the link has not read the groups since the upgrade, so every group, "
+             "even a new one, will read these topics from the start where it has no commit\n"
+             "  that ends after offsets.retention.minutes (7 days by default), or with "
+             "'weir topic alter TOPIC... --unset " FIRST_OFFSET_SETTING "'");
 }
 
 int link_check_uncommitted_groups(struct cli *c)

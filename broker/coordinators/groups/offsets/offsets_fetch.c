@@ -8,10 +8,11 @@
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
-#include "broker/coordinators/groups/offsets/offsets_replay.h"
 #include "broker/image/backup_restore.h"
 #include "broker/image/leaders.h"
+#include "broker/image/unread_links.h"
 #include "broker/security/authorizer.h"
+#include "protocol/first_offsets.h"
 #include "schema/offset_fetch.h"
 
 enum { ERROR_FROM = 2, GROUPS_FROM = 8, IDS_FROM = 10 };
@@ -20,9 +21,8 @@ struct offsets_fetch {
     struct groups *g;
     const struct coordinator_call *call;
     struct arena *arena;
-    struct group *group;  /* NULL: not there */
-    struct bytes id;      /* of it, asked for */
-    size_t written_bytes; /* see offsets_replay.h */
+    struct group *group; /* NULL: not there */
+    struct bytes id;     /* of it, asked for */
     bool by_id;
     bool has_unchecked; /* see offsets_rewind.h */
     bool stable;        /* nothing of a partition for which a transaction has something */
@@ -56,12 +56,25 @@ static const struct image_topic *known(const struct offsets_fetch *f,
                     : image_topic_by_name(groups_image(f->g), in->name);
 }
 
+/* Returns the number of partitions in which a missing offset stands for the log start (broker/coordinators/replay_starts.h). */
+static int32_t replayed_partitions(const struct offsets_fetch *f, const struct image_topic *t)
+{
+    const struct group *group = f->group;
+
+    if (group == NULL || t == NULL || groups_wall_ms(f->g) >= topic_replay_until_ms(t) ||
+        !mirror_is_writable(image_mirror(groups_image(f->g), t->id)) ||
+        group->type->check_commit == NULL || group->type->is_empty(group)) {
+        return 0;
+    }
+    return group->type->subscribes(group, t->name) ? t->partition_count : 0;
+}
+
 /* `t` NULL: there is none of that id, or of that name. With an error, no offset is shown. */
 static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_request_group_topic *in,
                          const struct image_topic *t, enum kafka_error error,
                          struct offset_fetch_response_group_topic *out)
 {
-    const bool replays = offsets_replay_applies(f->g, f->group, t);
+    const int32_t replayed = replayed_partitions(f, t);
 
     out->name = in->name;
     out->topic_id = in->topic_id;
@@ -84,15 +97,13 @@ static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_requ
             o = NULL;
         }
         /* The restore may still bring an offset, and without one the consumer would reset its position. */
-        if (t != NULL && image_is_restoring_topic(groups_image(f->g), t->id)) {
-            f->has_unchecked = true;
-        } else if (t != NULL && replays && o == NULL && p->partition_index >= 0 &&
-                   p->partition_index < t->partition_count) {
-            offsets_replay_mark(f->g, f->group, t, p->partition_index, &f->written_bytes);
-            f->has_unchecked = true;
-        }
+        f->has_unchecked |= t != NULL && image_is_restoring_topic(groups_image(f->g), t->id);
         f->has_unchecked |= offsets_is_unchecked(f->g, t, o);
         answer_stable(f, f->by_id && t != NULL ? t->name : in->name, o, p);
+        if (o == NULL && p->error_code == KAFKA_NONE && p->partition_index >= 0 &&
+            p->partition_index < replayed) {
+            p->error_code = FIRST_OFFSET_WANTED;
+        }
     }
 }
 
