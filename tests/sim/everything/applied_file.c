@@ -78,6 +78,17 @@ static const char *later_sections(struct world *w, int n, int password_file)
         n, HOUR_MS, n, BYTE_RATE, n, world_has(w, "logins") ? "" : "# ", n, password_file);
 }
 
+/* A reassignment may have changed the replication factor of an existing topic, and `weir apply` refuses to change it back. */
+static const char *replicas_of(struct world *w, int revision)
+{
+    const struct image *image = replicas_image(w);
+    const bool may_differ =
+        world_has(w, "reassignments") && image != NULL &&
+        image_topic_by_name(image, bytes_of(world_text(w, "git-%d", revision))) != NULL;
+
+    return may_differ ? "" : world_text(w, ", replicas: %d", w->replicas);
+}
+
 static struct command_result apply(struct world *w, const struct applied_file *a, int retention_ms,
                                    const char *options)
 {
@@ -91,10 +102,10 @@ static struct command_result apply(struct world *w, const struct applied_file *a
         "keep: ['[!gUu]*', 'g[!i]*', 'u[!s]*', '?ser?[!g]*', 'User:g[!i]*']\n"
         "topics:\n"
         "- {name: git-kept, partitions: 1, %s config: {retention.ms: %d}}\n"
-        "- {name: git-%d, partitions: 1, replicas: %d}\n"
+        "- {name: git-%d, partitions: 1%s}\n"
         "%sacls: [{principal: git, topic: git-%d, operations: Read}]\n%s...\n",
         uuid_is_zero(a->kept_id) ? world_text(w, "replicas: %d,", w->replicas) : "", retention_ms,
-        a->revision, w->replicas, world_has(w, "logins") ? "" : "# ", a->revision,
+        a->revision, replicas_of(w, a->revision), world_has(w, "logins") ? "" : "# ", a->revision,
         has_level(w, FEATURE_LEVEL_7) ? later_sections(w, a->revision, password) : "");
 
     ASSERT(env_linux_memory_file(bytes_of(text), &file) == OK);
