@@ -36,7 +36,7 @@ struct start_lookup {
     struct list_offsets_response listed;
 };
 
-static task_step ask_leader;
+static void ask_leader(struct task *t);
 
 static int compare_starts(const void *a, const void *b)
 {
