@@ -101,7 +101,7 @@ static void act(struct world *w, void *state)
     }
 }
 
-static void quiet(struct world *w, void *state)
+static void verify(struct world *w, void *state)
 {
     struct replay_model *s = state;
 
@@ -112,4 +112,4 @@ static void quiet(struct world *w, void *state)
 }
 
 const struct part replay_part = {
-    .state_bytes = sizeof(struct replay_model), .set_up = set_up, .act = act, .quiet = quiet};
+    .state_bytes = sizeof(struct replay_model), .set_up = set_up, .act = act, .verify = verify};
