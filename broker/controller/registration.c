@@ -20,9 +20,11 @@
 #include "broker/config/log_dirs.h"
 #include "broker/controller/controller_call.h"
 #include "broker/controller/reassignment.h"
+#include "broker/controller/takeover.h"
 #include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_identity.h"
+#include "broker/image/leaders.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/replica/replica_id.h"
@@ -86,14 +88,25 @@ void registration_renew_replica(struct metadata *m, const struct image_topic *to
     renew_replica(m, topic, partition, broker, false);
 }
 
-static bool is_sole_original(const struct image_partition *p, int32_t broker)
+/* True if the other replicas are running, and have every acknowledged record without the broker's. */
+static bool is_redundant(const struct metadata *m, const struct image_topic *topic,
+                         int32_t partition, int32_t broker)
 {
-    int32_t originals[PARTITION_REPLICA_COUNT_MAX];
+    const struct image_partition *p = &topic->partitions[partition];
+    const int32_t leader = leader_of(topic, partition).broker;
 
-    return reassignment_previous(p, originals) == 1 && originals[0] == broker;
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (image_replica_joins(p, i) || image_replica_leaves(p, i) ||
+            (p->replicas[i] != broker && !peers_is_alive(metadata_core(m), p->replicas[i]))) {
+            return false;
+        }
+    }
+    return leader >= 0 && leader != broker && p->takeover.replica_id != TAKEOVER_UNKNOWN &&
+           replica_node(p->takeover.replica_id) != broker;
 }
 
-/* A node that keeps some disks opens a missing log as offline, so it may keep the replicas that a reassignment is copying from. */
+/* A node that keeps some disks cannot tell whether they are older copies, so its redundant replicas are renewed. The others may have the
+ * only copy of a record. They keep their ids, and the node opens a missing log as offline. */
 static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
 {
     const struct image *draft = metadata_draft(m);
@@ -101,8 +114,8 @@ static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
     for (int32_t i = 0; i < image_topic_count(draft); i++) {
         const struct image_topic *topic = image_topic_at(draft, i);
         for (int32_t j = 0; j < topic->partition_count; j++) {
-            if (!keeps_disks || !is_sole_original(&topic->partitions[j], broker)) {
-                renew_replica(m, topic, j, broker, !keeps_disks);
+            if (!keeps_disks || is_redundant(m, topic, j, broker)) {
+                renew_replica(m, topic, j, broker, true);
             }
         }
     }

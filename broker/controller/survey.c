@@ -88,8 +88,9 @@ static bool is_unfilled(const struct image_partition *p, const struct replica_st
         if (is_usable(states[i]) && was_filled(p, i, states[i])) {
             return false;
         }
-        better_may_return |=
-            states[i]->condition == REPLICA_UNREACHABLE || is_more_complete(states[i], survivor);
+        better_may_return |= states[i]->condition == REPLICA_UNREACHABLE ||
+                             states[i]->condition == REPLICA_FAILED ||
+                             is_more_complete(states[i], survivor);
     }
     return better_may_return;
 }

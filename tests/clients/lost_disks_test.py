@@ -180,35 +180,62 @@ def a_cluster_node_loses_its_metadata_disk():
         assert ends(node) == [0 if p in lost else 3 for p in range(PARTITIONS)]
 
 
-def a_sole_replica_outlives_the_metadata_disk_during_a_reassignment():
-    for target in [1, 3], [3]:
-        cluster = Cluster()
-        node, other, absent = cluster.members
-        use(node, "data", "a")
-        with cluster:
-            create(cluster, "copied")
-            wait_for_replicas(cluster, "copied", 3)
-            until(lambda other=other: attempt(other.at, "cluster", "health").returncode == 0)
-            with Client(node.at) as client:
-                client.call("create_topics", 7, timeout_ms=30000, topics=[{
-                    "name": "t", "num_partitions": -1, "replication_factor": -1,
-                    "assignments": [{"partition_index": p, "broker_ids": [1]} for p in range(PARTITIONS)]}])
-                for partition in range(PARTITIONS):
-                    patiently(client.produce, "t", partition, batch(3))
-                kept = placed(node, "t")["a"]
-                absent.stop()
+@contextlib.contextmanager
+def only_copy_on_node_1(replicas, target=None):
+    """Node 3 misses the records, and any reassignment. Node 1 is then killed. Also yields the partitions on its second disk."""
+    cluster = Cluster()
+    node, other, absent = cluster.members
+    use(node, "data", "a")
+    with cluster:
+        create(cluster, "copied")
+        with Client(node.at) as client:
+            client.call("create_topics", 7, timeout_ms=30000, topics=[{
+                "name": "t", "num_partitions": -1, "replication_factor": -1,
+                "assignments": [{"partition_index": p, "broker_ids": replicas} for p in range(PARTITIONS)]}])
+            wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
+            until(lambda: attempt(other.at, "cluster", "health").returncode == 0)
+            absent.stop()
+            wait_for_replicas(cluster, "t", 1, PARTITIONS)
+            for partition in range(PARTITIONS):
+                patiently(client.produce, "t", partition, batch(3))
+            if target:
                 moves = [{"name": "t", "partitions": [{"partition_index": p, "replicas": target} for p in range(PARTITIONS)]}]
-                until(lambda client=client, moves=moves: client.call(
-                    "alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
-            node.end(signal.SIGKILL)
-            absent.start()
+                until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
+        kept = placed(node, "t")["a"]
+        node.end(signal.SIGKILL)
+        absent.start()
+        yield cluster, kept
+
+
+def assert_has_records(cluster, partitions):
+    for partition in partitions:
+        until(lambda partition=partition: on_leader(cluster, lambda client: client.end_of("t", partition)) >= 3)
+
+
+def the_only_copy_outlives_the_metadata_disk():
+    for replicas, target in ([1, 3], None), ([3, 1], None), ([1], [1, 3]), ([1], [3]):
+        with only_copy_on_node_1(replicas, target) as (cluster, kept):
+            node = cluster.members[0]
             Path(node.data, "new").mkdir()
             Path(node.data, "new/new-disk").touch()
             use(node, "new", "a")
             node.start()
-            for partition in kept:
-                assert on_leader(cluster, lambda client, partition=partition: client.end_of("t", partition)) == 3
-            assert recover(node, "--force", "--yes") == dict.fromkeys(set(range(PARTITIONS)) - set(kept), "recovered")
+            assert_has_records(cluster, kept)
+            until(lambda node=node: attempt(node.at, "partition", "recover", "t", "--force", "--yes").returncode == 0)
+            wait_for_replicas(cluster, "t", len(target or replicas), PARTITIONS)
+            wait_for_replicas(cluster, "copied", 3)
+            assert_has_records(cluster, kept)
+
+
+def a_recovery_prefers_an_offline_disk_to_an_unfinished_copy():
+    with only_copy_on_node_1([1], [3]) as (cluster, unmounted):
+        node = cluster.members[0]
+        use(node, "data")
+        node.start()
+        assert_has_records(cluster, set(range(PARTITIONS)) - set(unmounted))
+        assert attempt(node.at, "partition", "recover", "t", "--yes").returncode != 0
+        restart(node, "data", "a")
+        assert_has_records(cluster, unmounted)
 
 
 @contextlib.contextmanager
@@ -277,7 +304,8 @@ def main():
             tests.test(test, node)
     tests.test(the_object_store_keeps_what_an_offline_disk_had)
     tests.test(a_cluster_node_loses_its_metadata_disk)
-    tests.test(a_sole_replica_outlives_the_metadata_disk_during_a_reassignment)
+    tests.test(the_only_copy_outlives_the_metadata_disk)
+    tests.test(a_recovery_prefers_an_offline_disk_to_an_unfinished_copy)
     tests.end()
 
 
