@@ -40,6 +40,16 @@ static void refuse_partitions(struct coordinator_call *c, enum kafka_error error
     }
 }
 
+static bool may_hide_commits(struct coordinator_call *c, enum kafka_error error)
+{
+    const struct coordinator_request *r = CONTAINER_OF(c, struct coordinator_request, call);
+
+    return error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+           error == KAFKA_COORDINATOR_NOT_AVAILABLE ||
+           (error == KAFKA_NOT_COORDINATOR &&
+            (r->rq->image == NULL || image_topic_by_name(r->rq->image, r->topic) != NULL));
+}
+
 static void refuse_offset_fetch(struct coordinator_call *c, enum kafka_error error)
 {
     const struct offset_fetch_request *in = c->in;
@@ -50,8 +60,7 @@ static void refuse_offset_fetch(struct coordinator_call *c, enum kafka_error err
     } else if (c->version < GROUPS_FROM) {
         out->topics.len = 0;
         out->error_code = error;
-        if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS || error == KAFKA_NOT_COORDINATOR ||
-            error == KAFKA_COORDINATOR_NOT_AVAILABLE) {
+        if (may_hide_commits(c, error)) {
             refuse_partitions(c, error);
         }
     } else {

@@ -127,10 +127,11 @@ def each_partition_has_an_error_while_a_leader_or_the_coordinator_is_missing():
     with Cluster().set(*SMALL, "offsets.topic.replication.factor=1") as cluster:
         retry(cluster.at, "topic", "create", "probe", "-r", "3")
         retry(cluster.at, "topic", "create", "orders", "-p", "3", "-r", "1", "-c", FOREVER)
+        assert errors(cluster.members[0]) == ["NOT_COORDINATOR"], "no commit can exist yet, so the response is Kafka's"
         retry(cluster.at, "group", "seek", "stopped", "--topic", "orders", "--to", "end", "--yes")
         leader = rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"]
         coordinator, other = cluster.members[leader - 1], cluster.members[leader % 3]
-        assert errors(other) == ["NOT_COORDINATOR"] * 4
+        until(lambda: errors(other) == ["NOT_COORDINATOR"] * 4)
         join(coordinator, "orders")
         other.stop()
         assert errors(coordinator) == ["COORDINATOR_LOAD_IN_PROGRESS"] * 4
