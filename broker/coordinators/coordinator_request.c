@@ -200,6 +200,11 @@ void coordinator_request_start(struct coordinator_request *r)
     submit_next(r);
 }
 
+bool coordinator_request_lacks_topic(const struct coordinator_request *r)
+{
+    return r->rq->image != NULL && image_topic_by_name(r->rq->image, r->topic) == NULL;
+}
+
 enum kafka_error coordinator_request_needs(const struct coordinator_request *r,
                                            enum acl_operation operation, enum acl_resource type)
 {

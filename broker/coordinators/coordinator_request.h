@@ -66,6 +66,8 @@ void coordinator_request_init(struct coordinator_request *r, struct request *rq,
                               void *out);
 /* Sends the keys to their coordinators. Holds a reference to r->rq until all keys are served. */
 void coordinator_request_start(struct coordinator_request *r);
+/* Returns true if the request's metadata shows that the internal topic does not exist. Any core. */
+bool coordinator_request_lacks_topic(const struct coordinator_request *r);
 
 /* For authorize(): returns NONE if the caller may perform the operation on the key at call.at, else the authorization error. */
 enum kafka_error coordinator_request_needs(const struct coordinator_request *r,

@@ -46,8 +46,7 @@ static bool may_hide_commits(struct coordinator_call *c, enum kafka_error error)
 
     return error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
            error == KAFKA_COORDINATOR_NOT_AVAILABLE ||
-           (error == KAFKA_NOT_COORDINATOR &&
-            (r->rq->image == NULL || image_topic_by_name(r->rq->image, r->topic) != NULL));
+           (error == KAFKA_NOT_COORDINATOR && !coordinator_request_lacks_topic(r));
 }
 
 static void refuse_offset_fetch(struct coordinator_call *c, enum kafka_error error)
