@@ -25,6 +25,7 @@
 #include "broker/image/validation_settings.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/owner.h"
+#include "protocol/first_offsets.h"
 
 /* More settings than there are keys of any kind: whoever names more means harm. */
 enum { ALTERS_MAX = 4096 };
@@ -264,6 +265,13 @@ static bool apply(struct plan *p, const struct config_alter *c)
     return true;
 }
 
+/* DescribeConfigs hides these, so a client that replaces all settings cannot repeat them. */
+static bool outlives_replacement(struct bytes key)
+{
+    return bytes_equal(key, RESTORE_PAUSES_SETTING) ||
+           bytes_equal(key, BYTES(FIRST_OFFSET_SETTING));
+}
+
 /* The settings that there would be. */
 static bool apply_all(struct plan *p)
 {
@@ -273,7 +281,7 @@ static bool apply_all(struct plan *p)
         return false;
     }
     for (int32_t i = 0; i < p->own.len; i++) {
-        if (!p->a->replace || bytes_equal(p->own.at[i].key, RESTORE_PAUSES_SETTING)) {
+        if (!p->a->replace || outlives_replacement(p->own.at[i].key)) {
             p->at[p->count++] = p->own.at[i];
         }
     }

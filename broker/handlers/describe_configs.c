@@ -69,6 +69,13 @@ static void refuse_describe_configs(const struct description *d, enum kafka_erro
     d->out->error_message = message;
 }
 
+/* A tool that deletes the settings which it does not know would end a replay. */
+static bool is_hidden(const struct description *d, enum topic_config_key key)
+{
+    return key == TOPIC_CONFIG_WEIR_REPLAY_UNTIL_MS && !d->in->weir_with_replay &&
+           d->resource->configuration_keys.len <= 0;
+}
+
 static bool describe_setting(const struct description *d, const struct image_topic *topic,
                              enum topic_config_key key, struct described_config *out)
 {
@@ -78,7 +85,7 @@ static bool describe_setting(const struct description *d, const struct image_top
                                        ? (struct own_configs){&replaced, 1}
                                        : (struct own_configs){topic->configs, topic->config_count};
 
-    if (!describe_topic_config(&d->view, key, own, d->rq->arena, out)) {
+    if (is_hidden(d, key) || !describe_topic_config(&d->view, key, own, d->rq->arena, out)) {
         return false;
     }
     if (d->defaults != NULL && out->source != DESCRIBED_TOPIC) {

@@ -16,6 +16,8 @@ from standby_limits_test import join
 from standby_test import switch
 
 SETTING = "weir.replay.until.ms"
+FROM_TOPIC = 1
+DELETE_SETTING = 1
 WEEK_S = 7 * 24 * 3600
 FOREVER = f"{SETTING}={2**62}"
 
@@ -44,11 +46,15 @@ def read_as(node, group):
     return values(node.at, "orders", "--group", group, "--from", "end")
 
 
-def deadline_ms(node, topic="orders"):
+def own_settings(node, topic, keys):
     with Client(node.at) as client:
-        resource = {"resource_type": 2, "resource_name": topic, "configuration_keys": None}
+        resource = {"resource_type": 2, "resource_name": topic, "configuration_keys": keys}
         settings = client.call("describe_configs", 4, resources=[resource])["results"][0]["configs"]
-    return next((int(setting["value"]) for setting in settings if setting["name"] == SETTING), None)
+    return {setting["name"]: setting["value"] for setting in settings if setting["config_source"] == FROM_TOPIC}
+
+
+def deadline_ms(node, topic="orders"):
+    return next(map(int, own_settings(node, topic, [SETTING]).values()), None)
 
 
 def ask_offsets(node, group, topic, partitions=(0,)):
@@ -163,6 +169,25 @@ def links_and_files_ignore_the_setting():
         assert deadline_ms(east, "similar") is None
 
 
+def replace_settings(node):
+    return "alter_configs", []
+
+
+def prune_settings(node):
+    return "incremental_alter_configs", [{"name": name, "config_operation": DELETE_SETTING} for name in own_settings(node, "orders", None)]
+
+
+def a_tool_that_manages_settings_keeps_the_replay(request_of):
+    with small_node() as node, Client(node.at) as client:
+        retry(node.at, "topic", "create", "orders", "-c", FOREVER, "-c", "retention.ms=-1")
+        retry(node.at, "produce", "orders", "unread")
+        api, changes = request_of(node)
+        client.call(api, 1, resources=[{"resource_type": 2, "resource_name": "orders", "configs": changes}])
+        until(lambda: own_settings(node, "orders", None) == {})
+        assert read_as(node, "new") == ["unread"]
+        assert SETTING in weir(node.at, "config", "get", "--topic", "orders", "--changed")[0]
+
+
 def a_reversal_removes_the_setting():
     with small_node() as east, small_node() as west:
         retry(east.at, "topic", "create", "orders", "-c", FOREVER)
@@ -184,6 +209,8 @@ tests.test(each_partition_has_an_error_while_a_leader_or_the_coordinator_is_miss
 tests.test(a_reversal_removes_the_setting)
 tests.test(the_replay_ends_at_its_time)
 tests.test(links_and_files_ignore_the_setting)
+tests.test(a_tool_that_manages_settings_keeps_the_replay, replace_settings)
+tests.test(a_tool_that_manages_settings_keeps_the_replay, prune_settings)
 tests.test(the_setting_needs_its_feature_level)
 if LAST:
     tests.test(every_kind_of_failover_protects_unknown_groups)

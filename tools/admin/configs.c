@@ -64,6 +64,7 @@ static enum err describe(struct cli *c, const struct configs_target *t,
     describe_configs_request_init(&rq);
     rq.resources = (struct describe_configs_request_resources){&resource, 1};
     rq.include_synonyms = true;
+    rq.weir_with_replay = true;
     TRY(client_do(c->client, &call, c->arena));
     if (rs.results.len != 1) {
         return fail(ERR_MALFORMED, "the response has %d results instead of one", rs.results.len);
