@@ -339,7 +339,10 @@ enum err directories_open(struct node *n, struct identity *home)
         home->has_roster = true;
         TRY(identity_write(n->env, n->data_dir, home));
     }
+    all->adoption = home->adoption;
     if (directories_await_adoption(n)) {
+        home->adoption = (int32_t)(env_random(n->env) % INT32_MAX) + 1;
+        TRY(identity_write(n->env, n->data_dir, home));
         log_warn(
             "the disk with the metadata was replaced; fetching the metadata before opening any "
             "replica",

@@ -37,7 +37,8 @@ static const char name[] = "meta.properties";
 static const char crc_key[] = "crc32c=", ends_key[] = "unclean.ends=", starts_key[] = "starts=",
                   founder_key[] = "founder.directory.id=", term_key[] = "quorum.term=",
                   source_key[] = "quorum.source=", set_aside_key[] = "quorum.set.aside.term=",
-                  home_key[] = "home.directory.id=", step_key[] = "step=", copy_key[] = "copy.id=";
+                  home_key[] = "home.directory.id=", step_key[] = "step=", copy_key[] = "copy.id=",
+                  adoption_key[] = "adoption=";
 
 /* The value of a line "key=value"; BYTES_NULL when there is none. */
 static struct bytes value_of(struct bytes text, const char *key)
@@ -122,6 +123,7 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
         !parse_count(text, set_aside_key, INT32_MAX, &set_aside_term) ||
         !parse_count(text, source_key, 1, &source) || !parse_id(text, founder_key, &out->founder) ||
         !parse_id(text, home_key, &out->home) || !parse_id(text, copy_key, &out->copy_id) ||
+        !parse_count(text, adoption_key, INT32_MAX, &out->adoption) ||
         !parse_count(text, step_key, INT32_MAX - 1, &out->step)) {
         return fail(ERR_CORRUPT, "%s is damaged", path);
     }
@@ -197,6 +199,10 @@ static int print(const struct identity *id, char text[FILE_BYTES_MAX])
     if (!uuid_is_zero(id->copy_id)) {
         uuid_text(id->copy_id, directory);
         len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%s\n", copy_key, directory);
+    }
+    if (id->adoption > 0) {
+        len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRId32 "\n", adoption_key,
+                        id->adoption);
     }
     if (id->quorum_term > 0) {
         len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRIu32 "\n%s%d\n",

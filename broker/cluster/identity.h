@@ -25,6 +25,7 @@ struct identity {
     struct uuid
         home; /* in such a further directory, the id of the one with the metadata; else zero */
     int32_t step;
+    int32_t adoption; /* see struct directories */
     struct uuid
         copy_id; /* shared by the directories that were last restored or forked together; else zero */
 };

@@ -105,8 +105,21 @@ static bool is_redundant(const struct metadata *m, const struct image_topic *top
            replica_node(p->takeover.replica_id) != broker;
 }
 
+/* An older copy of the holder would carry out a forced recovery a second time. */
+static void withdraw_grant(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                           int32_t broker)
+{
+    struct image_partition now = topic->partitions[partition];
+
+    if (now.replica_count > 1 && takeover_is_assigned(&now, now.takeover.replica_id) &&
+        replica_node(now.takeover.replica_id) == broker) {
+        now.takeover.replica_id = 0;
+        metadata_put_partition_change(m, topic, partition, &now);
+    }
+}
+
 /* A node that keeps some disks cannot tell whether they are older copies, so its redundant replicas are renewed. The others may have the
- * only copy of a record. They keep their ids, and the node opens a missing log as offline. */
+ * only copy of a record. They keep their ids but do not vote (ADOPTED in broker/replica/raft_group_begin.c). */
 static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
 {
     const struct image *draft = metadata_draft(m);
@@ -116,6 +129,8 @@ static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
         for (int32_t j = 0; j < topic->partition_count; j++) {
             if (!keeps_disks || is_redundant(m, topic, j, broker)) {
                 renew_replica(m, topic, j, broker, true);
+            } else {
+                withdraw_grant(m, topic, j, broker);
             }
         }
     }

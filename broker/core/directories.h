@@ -55,6 +55,9 @@ struct directories {
      * `former_home`, the node only registers, and then restarts with those directories (broker/cluster/directory_setup.h). */
     bool replaces_any_home;
     struct uuid former_home;
+    /* A random positive number if the home has adopted such directories, or else 0. Replicas save it with their vote, so that
+     * those from before can be recognized (ADOPTED in broker/replica/raft_group_begin.c). */
+    int32_t adoption;
     struct directory_watch *watch;     /* broker/cluster/directory_watch.h */
     struct disk_balance *balance;      /* broker/balancer/disk_balance.h */
     struct stale_cordon *stale_cordon; /* broker/cluster/stale_cordon.h */

@@ -167,6 +167,7 @@ struct raft_group {
     bool wants_new_id; /* `forgot` is set, and the others have a leader */
     bool
         damaged; /* the disk lost part of the log: the replica must not vote until it has caught up */
+    bool is_adopted;                 /* see ADOPTED in raft_group_begin.c */
     struct list reading;             /* struct raft_group_read: in flight, or waiting to start */
     struct raft_group_read *fetched; /* the completed read, during a RAFT_IN_FETCHED step */
     struct raft_group_read hot;      /* the entries that the Raft core last read synchronously */
@@ -384,5 +385,7 @@ void raft_group_outbox_drop(struct raft_group *g);
 /* Saves the term, vote and commit index in the log's note. They are durable once the store ticket returned in *ticket is durable. */
 enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket);
 enum err raft_group_load_hard_state(struct raft_group *g);
+/* Stops the Raft core for good, and requests a new replica id. The other replicas must have a leader. */
+void raft_group_request_replacement(struct raft_group *g);
 /* Returns the plog_corrupt_offset() that was saved with the term and vote, or a negative number if there is none. */
 int64_t raft_group_saved_corrupt_offset(const struct raft_group *g);

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/wire.h"
@@ -24,7 +25,8 @@ enum {
     NOTE_CORRUPT_BYTES = 37,
     /* Size of a note that includes the corrupt offset (or -1), the last truncation and the
      * truncation_duty. */
-    NOTE_BYTES_MAX = 54,
+    NOTE_TRUNCATION_BYTES = 54,
+    ADOPTION_BYTES = 4, /* directories.adoption, which may follow a note of any size */
     CHOKES = 32,
 };
 
@@ -64,9 +66,16 @@ static void cut_tickets(struct raft_group *g, uint64_t from)
     }
 }
 
+static uint32_t adoption_of(const struct raft_group *g)
+{
+    const struct directories *all = g->core->node->directories;
+
+    return all == NULL || g->config.persists_commit ? 0 : (uint32_t)all->adoption;
+}
+
 enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
 {
-    uint8_t memory[NOTE_BYTES_MAX];
+    uint8_t memory[NOTE_TRUNCATION_BYTES + ADOPTION_BYTES];
     struct wire_writer w = wire_writer_of(memory, sizeof(memory));
 
     wire_put_u8(&w, g->damaged ? NOTE_VERSION_DAMAGED : NOTE_VERSION);
@@ -84,6 +93,9 @@ enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
         wire_put_u32(&w, g->truncation.previous_term);
         wire_put_u64(&w, (uint64_t)g->truncation.offset);
         wire_put_u8(&w, g->truncation_duty);
+    }
+    if (adoption_of(g) != 0 && !g->is_adopted) {
+        wire_put_u32(&w, adoption_of(g));
     }
     return plog_note_set(g->log, (struct bytes){memory, (size_t)(w.at - memory)}, ticket);
 }
@@ -105,8 +117,10 @@ enum err raft_group_load_hard_state(struct raft_group *g)
     g->vote = wire_u64(&r);
     g->noted_commit = wire_u64(&r);
     g->damaged = version == NOTE_VERSION_DAMAGED;
-    if (plog_note(g->log).len >= NOTE_BYTES_MAX) {
+    if (plog_note(g->log).len >= NOTE_CORRUPT_BYTES) {
         (void)wire_u64(&r);
+    }
+    if (plog_note(g->log).len >= NOTE_TRUNCATION_BYTES) {
         g->truncation.term = wire_u32(&r);
         g->truncation.previous_term = wire_u32(&r);
         g->truncation.offset = wire_i64(&r);
@@ -116,6 +130,9 @@ enum err raft_group_load_hard_state(struct raft_group *g)
         return fail(ERR_CORRUPT, "the log of partition %d belongs to another replica",
                     g->config.key.partition);
     }
+    g->is_adopted =
+        adoption_of(g) != 0 && (wire_left(&r) < ADOPTION_BYTES || wire_u32(&r) != adoption_of(g));
+    g->damaged = g->damaged || (g->is_adopted && g->config.node_count > 1);
     return OK;
 }
 
@@ -455,7 +472,7 @@ static void unfenced(struct raft_group *g)
 {
     uint64_t written;
 
-    g->damaged = false;
+    g->damaged = g->is_adopted = false;
     (void)raft_group_save_hard_state(g, &written);
 }
 

@@ -51,15 +51,20 @@ static uint64_t last_leader(const struct raft_group *g)
     return id == g->config.replica_id ? 0 : id;
 }
 
+void raft_group_request_replacement(struct raft_group *g)
+{
+    g->fatal = g->forgot = g->wants_new_id = true;
+    g->broken = true; /* the step only stops the Raft core */
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
+}
+
 static void give_up(struct raft_group *g)
 {
     log_warn("corrupt data cannot be repaired in place; rebuilding the replica from the leader",
              "topic=%s partition=%d leader=%d", plog_topic(g->log), g->config.key.partition,
              replica_node(last_leader(g)));
     g->core->stats.replica_rebuilds++;
-    g->fatal = g->forgot = g->wants_new_id = true;
-    g->broken = true; /* the step only stops the Raft core */
-    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
+    raft_group_request_replacement(g);
 }
 
 static void on_response(struct core *on, struct peer_call *call, enum err e, struct bytes response)

@@ -106,6 +106,11 @@ void raft_group_take_waiting(struct raft_group *g, struct raft_message *message,
     }
 }
 
+static bool is_from_leader(const struct raft_group *g, const struct raft_message *m)
+{
+    return (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT) && m->term >= g->term;
+}
+
 static enum err receive(struct raft_group *g, const struct peer_message *m)
 {
     struct raft_message message;
@@ -117,6 +122,10 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
         return OK; /* addressed to an earlier replica on this node, or the sender does not match */
     }
     if (raft_group_is_fenced_off(g, message.from) || raft_group_restore_drops(g, &message)) {
+        return OK;
+    }
+    if (g->is_adopted && !g->forgot && is_from_leader(g, &message)) {
+        raft_group_request_replacement(g);
         return OK;
     }
     if (g->forgot) {

@@ -22,7 +22,7 @@ static enum err restart(struct raft_group *g, uint32_t term, const struct plog_o
         g->vote = 0;
     }
     g->commit = g->noted_commit = g->noting_commit = 0;
-    g->damaged = false;
+    g->damaged = g->is_adopted = false;
     TRY(raft_group_save_hard_state(g, &g->note_ticket));
     return plog_reset(g->log, origin, &g->note_ticket);
 }

@@ -13,8 +13,8 @@ from pathlib import Path
 import releases
 from ask import Client, Refused, patiently
 from batch import batch
-from cli import attempt
-from cluster import Cluster, create, on_leader, wait_for_replicas
+from cli import attempt, retry
+from cluster import Cluster, create, kill, kill_nodes, on_leader, start_nodes, wait_for_replicas
 from disk.mounted import EXT4, Disk, inside
 from log_dirs_test import (
     PARTITIONS,
@@ -147,6 +147,20 @@ def the_last_release_gets_directories_by_a_restart():
         assert placed(node, "t")["a"] and offline(node, "old") == offline(node, "t") == []
 
 
+def create_on(node, replicas):
+    with Client(node.at) as client:
+        client.call("create_topics", 7, timeout_ms=30000, topics=[{
+            "name": "t", "num_partitions": -1, "replication_factor": -1,
+            "assignments": [{"partition_index": p, "broker_ids": replicas} for p in range(PARTITIONS)]}])
+
+
+def replace_home(node, other_directory):
+    Path(node.data, "new").mkdir()
+    Path(node.data, "new/new-disk").touch()
+    use(node, "new", other_directory)
+    node.start()
+
+
 def a_cluster_node_loses_its_metadata_disk():
     cluster = Cluster()
     node = cluster.members[0]
@@ -154,10 +168,8 @@ def a_cluster_node_loses_its_metadata_disk():
     with cluster:
         create(cluster, "copied")
         wait_for_replicas(cluster, "copied", 3)
+        create_on(node, [1])
         with Client(node.at) as client:
-            client.call("create_topics", 7, timeout_ms=30000, topics=[{
-                "name": "t", "num_partitions": -1, "replication_factor": -1,
-                "assignments": [{"partition_index": p, "broker_ids": [1]} for p in range(PARTITIONS)]}])
             for partition in range(PARTITIONS):
                 patiently(client.produce, "t", partition, batch(3))
         lost = placed(node, "t")["data"]
@@ -165,10 +177,7 @@ def a_cluster_node_loses_its_metadata_disk():
         use(node, "unmounted/data", "unmounted/a")
         node.begin()
         assert node.process.wait(WAIT_S) != 0 and "knows this node with other disks" in node.logged()
-        Path(node.data, "new").mkdir()
-        Path(node.data, "new/new-disk").touch()
-        use(node, "new", "a")
-        node.start()
+        replace_home(node, "a")
         until(lambda: "a directory with replicas is missing" in node.log_while_running())
         wait_for_replicas(cluster, "copied", 3)
         assert recover(node, "--force", "--yes") == dict.fromkeys(lost, "recovered")
@@ -188,10 +197,8 @@ def only_copy_on_node_1(replicas, target=None):
     use(node, "data", "a")
     with cluster:
         create(cluster, "copied")
+        create_on(node, replicas)
         with Client(node.at) as client:
-            client.call("create_topics", 7, timeout_ms=30000, topics=[{
-                "name": "t", "num_partitions": -1, "replication_factor": -1,
-                "assignments": [{"partition_index": p, "broker_ids": replicas} for p in range(PARTITIONS)]}])
             wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
             until(lambda: attempt(other.at, "cluster", "health").returncode == 0)
             absent.stop()
@@ -212,19 +219,64 @@ def assert_has_records(cluster, partitions):
         until(lambda partition=partition: on_leader(cluster, lambda client: client.end_of("t", partition)) >= 3)
 
 
+def await_leaders_or_plan(cluster, probe, *options):
+    """The new topic `probe` shows that every node has opened its replicas."""
+    def is_settled():
+        plan = attempt(cluster.at, "partition", "recover", "t", *options, "--dry-run", "-o", "json").stdout
+        return plan and all(row["status"] == "planned" for row in json.loads(plan))
+
+    create(cluster, probe)
+    wait_for_replicas(cluster, probe, 3)
+    until(is_settled)
+
+
 def the_only_copy_outlives_the_metadata_disk():
     for replicas, target in ([1, 3], None), ([3, 1], None), ([1], [1, 3]), ([1], [3]):
         with only_copy_on_node_1(replicas, target) as (cluster, kept):
             node = cluster.members[0]
-            Path(node.data, "new").mkdir()
-            Path(node.data, "new/new-disk").touch()
-            use(node, "new", "a")
-            node.start()
+            replace_home(node, "a")
+            only_kept = ("-p", ",".join(map(str, kept)))
+            await_leaders_or_plan(cluster, "probe", *only_kept)
+            retry(cluster.at, "partition", "recover", "t", *only_kept, "--yes")
             assert_has_records(cluster, kept)
             until(lambda node=node: attempt(node.at, "partition", "recover", "t", "--force", "--yes").returncode == 0)
             wait_for_replicas(cluster, "t", len(target or replicas), PARTITIONS)
             wait_for_replicas(cluster, "copied", 3)
             assert_has_records(cluster, kept)
+
+
+def an_older_copy_beside_a_new_metadata_disk_does_not_vote(replicas):
+    """Only the unmounted disk of node 3 still has the records."""
+    cluster = Cluster()
+    node, behind, complete = cluster.members
+    for member in node, complete:
+        use(member, "a")
+        member.set(f"metadata.log.dir={member.data}/data")
+    with cluster:
+        create(cluster, "copied")
+        create_on(node, replicas)
+        wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
+        until(lambda: attempt(behind.at, "cluster", "health").returncode == 0)
+        node.stop()
+        shutil.copytree(f"{node.data}/a", f"{node.data}/older")
+        node.start()
+        wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
+        behind.stop()
+        for partition in range(PARTITIONS):
+            on_leader(cluster, lambda client, p=partition: client.produce("t", p, batch(3)))
+        kill_nodes(cluster, 1, 3)
+        use(complete, "data")
+        start_nodes(cluster, 2, 3)
+        node.set(f"metadata.log.dir={node.data}/new")
+        replace_home(node, "older")
+        for probe in "adopted", "restarted":
+            await_leaders_or_plan(cluster, probe)
+            kill([node])
+        complete.stop()
+        use(complete, "a")
+        complete.start()
+        wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
+        assert min(on_leader(cluster, lambda client, p=p: client.end_of("t", p)) for p in range(PARTITIONS)) >= 3
 
 
 def a_recovery_prefers_an_offline_disk_to_an_unfinished_copy():
@@ -305,6 +357,8 @@ def main():
     tests.test(the_object_store_keeps_what_an_offline_disk_had)
     tests.test(a_cluster_node_loses_its_metadata_disk)
     tests.test(the_only_copy_outlives_the_metadata_disk)
+    for replicas in [1, 3], [1, 2, 3]:
+        tests.test(an_older_copy_beside_a_new_metadata_disk_does_not_vote, replicas)
     tests.test(a_recovery_prefers_an_offline_disk_to_an_unfinished_copy)
     tests.end()
 
