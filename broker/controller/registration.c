@@ -27,6 +27,7 @@
 #include "broker/image/leaders.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/broker_record.h"
+#include "broker/replica/copy_nonce.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/reused_offsets.h"
 #include "schema/apis.h"
@@ -136,19 +137,21 @@ static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
     }
 }
 
-/* Records a term that no replica holds. A sole replica continues above it, which shows that its offsets are reused. */
-static void skip_epochs(struct metadata *m, const struct image_topic *topic, int32_t partition)
+/* A sole replica may have lost records. A forced recovery moves its consumers back, and raises its epoch above those of the old disk.
+ * One that was moved to a lost disk waits for an operator (misses_copy() in broker/replica/replica.c). */
+static void recover_sole_replica(struct metadata *m, const struct image_topic *topic,
+                                 int32_t partition, bool keeps_disks)
 {
-    struct image_partition now = topic->partitions[partition];
+    const uint32_t nonce = replica_nonce(image_replica_id(&topic->partitions[partition], 0));
 
-    if (image_allows(metadata_draft(m), FEATURE_LEVEL_8) && now.takeover.term < RESTORE_EPOCH_GAP) {
-        now.takeover.replica_id = 0;
-        now.takeover.term = RESTORE_EPOCH_GAP;
-        metadata_put_partition_change(m, topic, partition, &now);
+    if (image_allows(metadata_draft(m), FEATURE_LEVEL_8) &&
+        (keeps_disks || !nonce_is_of_copy(nonce))) {
+        /* It fails only if the epochs are used up. */
+        (void)takeover_force(m, topic, partition, (struct takeover_survivor){0}, RESTORE_EPOCH_GAP);
     }
 }
 
-static void give_up_sole_replicas(struct metadata *m, int32_t broker)
+static void recover_sole_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
 {
     const struct image *image = metadata_draft(m);
 
@@ -159,11 +162,11 @@ static void give_up_sole_replicas(struct metadata *m, int32_t broker)
         for (int32_t j = 0; j < topic->partition_count; j++) {
             if (topic->partitions[j].replica_count == 1 &&
                 topic->partitions[j].replicas[0] == broker) {
-                skip_epochs(m, topic, j);
+                recover_sole_replica(m, topic, j, keeps_disks);
                 count++;
             }
         }
-        if (count > 0) {
+        if (count > 0 && !keeps_disks) {
             log_warn("a node has lost its disks, so its sole replicas start again empty",
                      "node=%d topic=%.*s partition_count=%d", broker, BYTES_ARG(topic->name),
                      count);
@@ -217,8 +220,8 @@ static void decide_registration(struct metadata *m, struct metadata_change *chan
         return;
     }
     bool lost = old != NULL && old->epoch >= 0 && !uuid_equal(old->directory, r->broker.directory);
-    if (lost && uuid_is_zero(r->former)) {
-        give_up_sole_replicas(m, r->broker.id);
+    if (lost) {
+        recover_sole_replicas(m, r->broker.id, !uuid_is_zero(r->former));
     }
     r->broker.fenced = !peers_is_alive(metadata_core(m), r->broker.id);
     r->broker.epoch = metadata_put_broker(m, &r->broker);

@@ -114,8 +114,11 @@ bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t
         now.takeover.first_forced_term = (int32_t)term;
     }
     metadata_put_partition_change(m, topic, partition, &now);
-    log_warn("forcing an unclean leader election; records that only other replicas have are lost",
-             "topic=%.*s partition=%d leader=%d epoch=%d", BYTES_ARG(topic->name), partition,
-             old->replicas[survivor], now.takeover.term);
+    if (old->replica_count > 1 || from.starts_empty) {
+        log_warn(
+            "forcing an unclean leader election; records that only other replicas have are lost",
+            "topic=%.*s partition=%d leader=%d epoch=%d", BYTES_ARG(topic->name), partition,
+            old->replicas[survivor], now.takeover.term);
+    }
     return true;
 }

@@ -468,6 +468,16 @@ static enum err keep_members(struct raft_group *g, const uint64_t *members, int 
     return OK;
 }
 
+static enum err load_or_found(struct raft_group *g)
+{
+    if (plog_note(g->log).len > 0) {
+        return raft_group_load_hard_state(g);
+    }
+    /* The log may be a copy from before the partition was replicated. */
+    g->damaged = g->is_adopted = g->config.is_from_disk && raft_group_adoption(g) != 0;
+    return g->is_adopted ? OK : keep_members(g, g->config.members, g->config.member_count);
+}
+
 enum err raft_group_new(const struct raft_group_config *config, struct raft_group **out)
 {
     TRY(raft_windows_open(config->core));
@@ -481,8 +491,7 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
     g->core = config->core;
     g->log = config->log;
     buf_init(&g->made_state, RAFT_GROUP_SNAPSHOT_BYTES_MAX);
-    enum err e = plog_note(g->log).len > 0 ? raft_group_load_hard_state(g)
-                                           : keep_members(g, config->members, config->member_count);
+    enum err e = load_or_found(g);
     if (e != OK) {
         group_destroy(g);
         return e;

@@ -28,7 +28,8 @@ struct raft_group_config {
      * the log or from a leader. */
     const uint64_t *members;
     int member_count;
-    int node_count; /* see replica_config in replica.h */
+    int node_count;    /* see replica_config in replica.h */
+    bool is_from_disk; /* the log was opened at startup */
     /* Persist the commit index before reporting it, so that it never goes back after a restart. For the metadata log, whose
      * entries take effect at once. Costs one more fsync. */
     bool persists_commit;

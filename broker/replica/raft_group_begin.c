@@ -12,7 +12,7 @@
  *            The same applies to a replica with a missing segment: as a leader it would make the others delete theirs.
  * ADOPTED    After the loss of its metadata disk, a node cannot tell whether its other disks are older copies, and counts its
  *            startups from 1 again. So their replicas start as damaged, and request a replacement when they hear a leader.
- *            Without a leader they keep their records for a forced recovery. A sole replica continues in a much higher term.
+ *            Without a leader they keep their records for a forced recovery, which the controller orders for a sole replica.
  * NEW GROUP  All initial members write the same first entry, which lists them. From then on the log defines the membership,
  *            whatever the metadata says. The first member campaigns at once. The others may not know the partition yet and drop
  *            its vote requests, so it retries until one responds.
@@ -330,13 +330,6 @@ static enum err skip_terms(struct raft_group *g)
     return raft_group_save_hard_state(g, &g->note_ticket);
 }
 
-static enum err accept_sole_adopted(struct raft_group *g)
-{
-    g->is_adopted = false;
-    return g->term < RESTORE_EPOCH_GAP - 1 ? skip_terms(g)
-                                           : raft_group_save_hard_state(g, &g->note_ticket);
-}
-
 /* ---- starting ---- */
 
 /* Logs why the replica could not start. A retried failure can last until the broker restarts, so its message is rate-limited. A fatal
@@ -399,8 +392,6 @@ void raft_group_begin(struct raft_group *g)
             read_for_cut(g);
         } else if (e == OK && ends_in_unknown_term(g)) {
             e = give_up_unknown_term(g);
-        } else if (e == OK && g->is_adopted && !g->damaged) {
-            e = accept_sole_adopted(g);
         } else if (e == OK && must_skip_terms(g)) {
             e = skip_terms(g);
         } else if (e == OK) {

@@ -385,6 +385,8 @@ void raft_group_outbox_drop(struct raft_group *g);
 /* Saves the term, vote and commit index in the log's note. They are durable once the store ticket returned in *ticket is durable. */
 enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket);
 enum err raft_group_load_hard_state(struct raft_group *g);
+/* Returns directories.adoption, or 0 if that does not apply to this group. */
+uint32_t raft_group_adoption(const struct raft_group *g);
 /* Stops the Raft core for good, and requests a new replica id. The other replicas must have a leader. */
 void raft_group_request_replacement(struct raft_group *g);
 /* Returns the plog_corrupt_offset() that was saved with the term and vote, or a negative number if there is none. */

@@ -66,7 +66,7 @@ static void cut_tickets(struct raft_group *g, uint64_t from)
     }
 }
 
-static uint32_t adoption_of(const struct raft_group *g)
+uint32_t raft_group_adoption(const struct raft_group *g)
 {
     const struct directories *all = g->core->node->directories;
 
@@ -94,8 +94,8 @@ enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
         wire_put_u64(&w, (uint64_t)g->truncation.offset);
         wire_put_u8(&w, g->truncation_duty);
     }
-    if (adoption_of(g) != 0 && !g->is_adopted) {
-        wire_put_u32(&w, adoption_of(g));
+    if (raft_group_adoption(g) != 0 && !g->is_adopted) {
+        wire_put_u32(&w, raft_group_adoption(g));
     }
     return plog_note_set(g->log, (struct bytes){memory, (size_t)(w.at - memory)}, ticket);
 }
@@ -130,9 +130,9 @@ enum err raft_group_load_hard_state(struct raft_group *g)
         return fail(ERR_CORRUPT, "the log of partition %d belongs to another replica",
                     g->config.key.partition);
     }
-    g->is_adopted =
-        adoption_of(g) != 0 && (wire_left(&r) < ADOPTION_BYTES || wire_u32(&r) != adoption_of(g));
-    g->damaged = g->damaged || (g->is_adopted && g->config.node_count > 1);
+    g->is_adopted = raft_group_adoption(g) != 0 &&
+                    (wire_left(&r) < ADOPTION_BYTES || wire_u32(&r) != raft_group_adoption(g));
+    g->damaged = g->damaged || g->is_adopted;
     return OK;
 }
 

@@ -163,6 +163,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
     struct raft_group_config group = {.members = config->members,
                                       .member_count = config->member_count,
                                       .node_count = config->node_count,
+                                      .is_from_disk = !config->is_new,
                                       .epoch = config->epoch_floor};
     if (plog_is_offline(r->log)) {
         if (!config->has_others) {

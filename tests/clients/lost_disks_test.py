@@ -154,6 +154,37 @@ def create_on(node, replicas):
             "assignments": [{"partition_index": p, "broker_ids": replicas} for p in range(PARTITIONS)]}])
 
 
+def reassign(node, target):
+    moves = [{"name": "t", "partitions": [{"partition_index": p, "replicas": target} for p in range(PARTITIONS)]}]
+    with Client(node.at) as client:
+        until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
+
+
+def is_reassigning(node):
+    with Client(node.at) as client:
+        response = client.call("list_partition_reassignments", 0, timeout_ms=30000, topics=None)
+    return response["error_code"] != "NONE" or response["topics"]
+
+
+def append_to_all(cluster):
+    for partition in range(PARTITIONS):
+        on_leader(cluster, lambda client, p=partition: client.produce("t", p, batch(3)))
+
+
+def cluster_ends(cluster):
+    return [on_leader(cluster, lambda client, p=p: client.end_of("t", p)) for p in range(PARTITIONS)]
+
+
+def read_as_group(cluster):
+    return len(retry(cluster.at, "consume", "t", "-g", "readers", "-e").splitlines())
+
+
+def copy_disk(node):
+    node.stop()
+    shutil.copytree(f"{node.data}/a", f"{node.data}/older")
+    node.start()
+
+
 def replace_home(node, other_directory):
     Path(node.data, "new").mkdir()
     Path(node.data, "new/new-disk").touch()
@@ -173,6 +204,7 @@ def a_cluster_node_loses_its_metadata_disk():
             for partition in range(PARTITIONS):
                 patiently(client.produce, "t", partition, batch(3))
         lost = placed(node, "t")["data"]
+        assert read_as_group(cluster) == 3 * PARTITIONS
         node.end(signal.SIGKILL)
         use(node, "unmounted/data", "unmounted/a")
         node.begin()
@@ -182,11 +214,13 @@ def a_cluster_node_loses_its_metadata_disk():
         wait_for_replicas(cluster, "copied", 3)
         assert recover(node, "--force", "--yes") == dict.fromkeys(lost, "recovered")
         assert ends(node) == [0 if p in lost else 3 for p in range(PARTITIONS)] and 0 < len(lost) < PARTITIONS
+        append_to_all(cluster)
+        assert read_as_group(cluster) == 3 * PARTITIONS
         for member in cluster.members:
             member.stop()
         run(CLI, "raft", "recover", "--data", f"{node.data}/new", "--yes")
         node.start()
-        assert ends(node) == [0 if p in lost else 3 for p in range(PARTITIONS)]
+        assert ends(node) == [3 if p in lost else 6 for p in range(PARTITIONS)]
 
 
 @contextlib.contextmanager
@@ -206,8 +240,7 @@ def only_copy_on_node_1(replicas, target=None):
             for partition in range(PARTITIONS):
                 patiently(client.produce, "t", partition, batch(3))
             if target:
-                moves = [{"name": "t", "partitions": [{"partition_index": p, "replicas": target} for p in range(PARTITIONS)]}]
-                until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
+                reassign(node, target)
         kept = placed(node, "t")["a"]
         node.end(signal.SIGKILL)
         absent.start()
@@ -245,7 +278,7 @@ def the_only_copy_outlives_the_metadata_disk():
             assert_has_records(cluster, kept)
 
 
-def an_older_copy_beside_a_new_metadata_disk_does_not_vote(replicas):
+def an_older_copy_beside_a_new_metadata_disk_does_not_vote(at_first, replicas):
     """Only the unmounted disk of node 3 still has the records."""
     cluster = Cluster()
     node, behind, complete = cluster.members
@@ -254,16 +287,17 @@ def an_older_copy_beside_a_new_metadata_disk_does_not_vote(replicas):
         member.set(f"metadata.log.dir={member.data}/data")
     with cluster:
         create(cluster, "copied")
-        create_on(node, replicas)
-        wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
+        create_on(node, at_first)
+        wait_for_replicas(cluster, "t", len(at_first), PARTITIONS)
+        append_to_all(cluster)
         until(lambda: attempt(behind.at, "cluster", "health").returncode == 0)
-        node.stop()
-        shutil.copytree(f"{node.data}/a", f"{node.data}/older")
-        node.start()
+        copy_disk(node)
+        reassign(node, replicas)
         wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
+        until(lambda: not is_reassigning(node))
         behind.stop()
-        for partition in range(PARTITIONS):
-            on_leader(cluster, lambda client, p=partition: client.produce("t", p, batch(3)))
+        append_to_all(cluster)
+        written = cluster_ends(cluster)
         kill_nodes(cluster, 1, 3)
         use(complete, "data")
         start_nodes(cluster, 2, 3)
@@ -276,7 +310,38 @@ def an_older_copy_beside_a_new_metadata_disk_does_not_vote(replicas):
         use(complete, "a")
         complete.start()
         wait_for_replicas(cluster, "t", len(replicas), PARTITIONS)
-        assert min(on_leader(cluster, lambda client, p=p: client.end_of("t", p)) for p in range(PARTITIONS)) >= 3
+        assert all(end >= before for end, before in zip(cluster_ends(cluster), written, strict=True))
+
+
+def consumers_continue_after_a_sole_replica_has_gone_back(directory):
+    """Each kill raises the leader epoch, by a count that is lost with the metadata disk."""
+    def epochs():
+        with Client(cluster.members[1].at) as client:
+            return [p["leader_epoch"] for p in client.call("metadata", 9, topics=[{"name": "t"}])["topics"][0]["partitions"]]
+
+    cluster = Cluster()
+    node = cluster.members[0]
+    use(node, "a")
+    node.set(f"metadata.log.dir={node.data}/data")
+    with cluster:
+        create(cluster, "copied")
+        create_on(node, [1])
+        append_to_all(cluster)
+        until(lambda: attempt(cluster.at, "cluster", "health").returncode == 0)
+        copy_disk(node)
+        append_to_all(cluster)
+        kill([node])
+        assert read_as_group(cluster) == 6 * PARTITIONS
+        before = max(epochs())
+        node.stop()
+        Path(node.data, "empty").mkdir()
+        Path(node.data, "empty/new-disk").touch()
+        node.set(f"metadata.log.dir={node.data}/new")
+        replace_home(node, directory)
+        for _ in range(3):
+            append_to_all(cluster)
+        assert read_as_group(cluster) == 9 * PARTITIONS
+        until(lambda: min(epochs()) > before)
 
 
 def a_recovery_prefers_an_offline_disk_to_an_unfinished_copy():
@@ -357,8 +422,10 @@ def main():
     tests.test(the_object_store_keeps_what_an_offline_disk_had)
     tests.test(a_cluster_node_loses_its_metadata_disk)
     tests.test(the_only_copy_outlives_the_metadata_disk)
-    for replicas in [1, 3], [1, 2, 3]:
-        tests.test(an_older_copy_beside_a_new_metadata_disk_does_not_vote, replicas)
+    for at_first, replicas in ([1, 3], [1, 3]), ([1, 2, 3], [1, 2, 3]), ([1], [1, 2, 3]):
+        tests.test(an_older_copy_beside_a_new_metadata_disk_does_not_vote, at_first, replicas)
+    for directory in "a", "older", "empty":
+        tests.test(consumers_continue_after_a_sole_replica_has_gone_back, directory)
     tests.test(a_recovery_prefers_an_offline_disk_to_an_unfinished_copy)
     tests.end()
 

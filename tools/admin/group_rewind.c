@@ -53,6 +53,9 @@ static int move_back(struct cli *c, struct group_rewind *r, const struct group_v
         const struct group_offset *o = &g->offsets[i];
         const struct rewind_point *point = point_of(r, o->topic, o->partition);
 
+        if (o->commit_error == KAFKA_UNSTABLE_OFFSET_COMMIT) {
+            continue; /* the coordinator withholds it since an earlier recovery, and moves it back itself */
+        }
         if (point != NULL && o->commit_error != KAFKA_NONE) {
             error = o->commit_error;
         } else if (point != NULL && o->committed > point->end) {
