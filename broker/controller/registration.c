@@ -138,17 +138,21 @@ static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
 }
 
 /* A sole replica may have lost records. A forced recovery moves its consumers back, and raises its epoch above those of the old disk.
- * One that was moved to a lost disk waits for an operator (misses_copy() in broker/replica/replica.c). */
-static void recover_sole_replica(struct metadata *m, const struct image_topic *topic,
+ * Returns false for one that was moved here, whose first recovery needs an operator (misses_copy() in broker/replica/replica.c). */
+static bool recover_sole_replica(struct metadata *m, const struct image_topic *topic,
                                  int32_t partition, bool keeps_disks)
 {
-    const uint32_t nonce = replica_nonce(image_replica_id(&topic->partitions[partition], 0));
+    const struct image_partition *p = &topic->partitions[partition];
 
-    if (image_allows(metadata_draft(m), FEATURE_LEVEL_8) &&
-        (keeps_disks || !nonce_is_of_copy(nonce))) {
+    if (!keeps_disks && nonce_is_of_copy(replica_nonce(image_replica_id(p, 0))) &&
+        p->takeover.forced_term == 0) {
+        return false;
+    }
+    if (image_allows(metadata_draft(m), FEATURE_LEVEL_8)) {
         /* It fails only if the epochs are used up. */
         (void)takeover_force(m, topic, partition, (struct takeover_survivor){0}, RESTORE_EPOCH_GAP);
     }
+    return true;
 }
 
 static void recover_sole_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
@@ -162,8 +166,7 @@ static void recover_sole_replicas(struct metadata *m, int32_t broker, bool keeps
         for (int32_t j = 0; j < topic->partition_count; j++) {
             if (topic->partitions[j].replica_count == 1 &&
                 topic->partitions[j].replicas[0] == broker) {
-                recover_sole_replica(m, topic, j, keeps_disks);
-                count++;
+                count += recover_sole_replica(m, topic, j, keeps_disks);
             }
         }
         if (count > 0 && !keeps_disks) {

@@ -20,6 +20,7 @@
 #include "broker/image/leaders.h"
 #include "broker/maps/durable_map_store.h"
 #include "broker/maps/durable_map_wire.h"
+#include "broker/partition/returned_disk.h"
 
 enum {
     RETRY_US_MIN = 2 * 1000,
@@ -280,7 +281,7 @@ static void opened(struct durable_map *s, const struct durable_map_response *a)
 }
 
 /* Computes `valid_end` for loaded(). At the last write, the log had records up to `stored.end`, of epochs up to `stored.epoch`. */
-static int64_t valid_end(const struct plog *log, struct durable_map_log_mark stored)
+static int64_t valid_end(const struct partition *p, struct durable_map_log_mark stored)
 {
     int32_t epoch;
     int64_t end;
@@ -288,8 +289,8 @@ static int64_t valid_end(const struct plog *log, struct durable_map_log_mark sto
     if (stored.epoch < 0) {
         return INT64_MAX;
     }
-    if (!plog_epoch_end(log, stored.epoch, &epoch, &end)) {
-        end = plog_start(log);
+    if (!returned_disk_epoch_end(p, stored.epoch, &epoch, &end)) {
+        end = plog_start(p->log);
     }
     return end >= stored.end ? INT64_MAX : end;
 }
@@ -314,7 +315,7 @@ static void report_entries(struct durable_map *s)
     buffer_clear(&s->pages);
     if (s->partition != NULL) {
         s->phase = LOADED;
-        s->user->loaded(s->context, valid_end(s->partition->log, s->stored_log));
+        s->user->loaded(s->context, valid_end(s->partition, s->stored_log));
     }
 }
 

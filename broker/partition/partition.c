@@ -19,6 +19,7 @@
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
 #include "broker/partition/reassignment_apply.h"
+#include "broker/partition/returned_disk.h"
 #include "broker/partition/tail_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/partition/traffic.h"
@@ -106,8 +107,8 @@ static int32_t epoch_of(const struct core *c, const struct image_topic *topic, i
     int32_t floor = epoch_floor_of(c, topic, partition);
 
     return topic->partitions[partition].leader_epoch +
-           topic->partitions[partition].takeover.forced_term + c->node->unclean_ends +
-           (floor > 0 ? floor + 1 : 0);
+           returned_disk_takeover(c, &topic->partitions[partition]).forced_term +
+           c->node->unclean_ends + (floor > 0 ? floor + 1 : 0);
 }
 
 /* The epoch of an unreplicated log, with the gap of protocol/reused_offsets.h if it needs one or has one already. */
@@ -116,7 +117,8 @@ static int32_t own_epoch(const struct partition *p, const struct image_topic *to
     const struct peer_history *history = p->core->node->history;
     const int32_t epoch = epoch_of(p->core, topic, p->key.partition);
     const bool skips = p->replica.role.epoch >= RESTORE_EPOCH_GAP ||
-                       topic->partitions[p->key.partition].takeover.term >= RESTORE_EPOCH_GAP ||
+                       returned_disk_takeover(p->core, &topic->partitions[p->key.partition]).term >=
+                           RESTORE_EPOCH_GAP ||
                        (history != NULL && history->restored_ms != 0);
 
     return skips && epoch < RESTORE_EPOCH_GAP ? epoch + RESTORE_EPOCH_GAP : epoch;
@@ -252,6 +254,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
     }
     if (!replica_is_replicated(&p->replica) && p->replica.role.serving) {
         choose_first_epoch(p, topic);
+        returned_disk_note_epoch(p);
     }
     p->replica.acks = acks_of(p, topic);
     p->append_time_ms = plog_max_timestamp(p->log);
@@ -283,6 +286,7 @@ void partition_update(struct partition *p, const struct image_topic *topic)
     reassignment_apply_follow(p, &topic->partitions[p->key.partition]);
     if (!replica_is_replicated(&p->replica) && p->replica.role.epoch < epoch) {
         partition_set_own_epoch(p, topic, epoch);
+        returned_disk_note_epoch(p);
     }
     partition_notify_configured(p);
     observers_settings_changed(p);

@@ -4,6 +4,7 @@
  */
 #include "broker/partition/partition.h"
 #include "broker/partition/remote_log.h"
+#include "broker/partition/returned_disk.h"
 #include "storage/plog_producers.h"
 
 int64_t partition_high_watermark(const struct partition *p)
@@ -82,7 +83,7 @@ static bool find_epoch_end(const struct partition *p, int32_t epoch, int32_t *fo
         *end_offset = -1;
     } else if (epoch == p->replica.role.epoch) {
         *end_offset = plog_end(p->log);
-    } else if (!plog_epoch_end(p->log, epoch, found_epoch, end_offset)) {
+    } else if (!returned_disk_epoch_end(p, epoch, found_epoch, end_offset)) {
         struct remote_log log = {0};
 
         if (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) {

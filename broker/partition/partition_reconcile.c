@@ -9,6 +9,7 @@
 #include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/partition/maintenance.h"
+#include "broker/partition/returned_disk.h"
 #include "broker/partition/traffic.h"
 #include "broker/registry/validation/rejections.h"
 
@@ -33,9 +34,10 @@ uint64_t partition_own_replica(const struct core *c, const struct image_topic *t
 /* The state of one pass over the topics that differ between two images. */
 struct following {
     struct core *core;
-    bool is_new;   /* new partitions have no files yet */
-    bool may_open; /* new partitions may be opened */
-    enum err err;  /* the first error */
+    bool is_new;       /* new partitions have no files yet */
+    bool may_open;     /* new partitions may be opened */
+    enum err err;      /* the first error */
+    enum err open_err; /* the last error of a partition that may be opened */
 };
 
 /* Until this disk is registered, the metadata may list the replica ids of a lost disk. The node must not vote with those ids. */
@@ -49,9 +51,12 @@ bool partitions_may_open(const struct core *c, const struct image *image)
 
 static enum err open_new(struct following *f, const struct image_topic *topic, int32_t partition)
 {
-    enum err e = f->may_open ? partition_open(f->core, topic, partition, f->is_new) : ERR_AGAIN;
+    const bool may_open =
+        f->may_open || (!f->is_new && returned_disk_has_log(f->core, topic, partition));
+    enum err e = may_open ? partition_open(f->core, topic, partition, f->is_new) : ERR_AGAIN;
 
-    if (e != OK && f->may_open) {
+    if (e != OK && may_open) {
+        f->open_err = e;
         log_error("cannot open partition, retrying", "topic=%.*s partition=%d error=%s: %s",
                   BYTES_ARG(topic->name), partition, err_name(e), err_cause(e));
     }
@@ -171,9 +176,9 @@ enum err partitions_open(struct core *c)
     image_topics_changed(NULL, c->image, follow, &f);
     followed(c, c->image);
     maintenance_start(c);
-    if (!f.may_open) { /* an unregistered disk has no logs to recover */
+    if (!f.may_open) { /* an unregistered disk keeps only its sole replicas */
         c->partitions.is_incomplete = true;
-        return OK;
+        return f.open_err;
     }
     return f.err;
 }

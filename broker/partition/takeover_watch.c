@@ -19,6 +19,7 @@
 #include "broker/controller/reassignment_complete.h"
 #include "broker/controller/takeover.h"
 #include "broker/core/node.h"
+#include "broker/partition/returned_disk.h"
 #include "broker/replica/replica_takeover.h"
 #include "protocol/election_type.h"
 
@@ -259,7 +260,7 @@ static const struct replica_watcher watcher = {.stalled = stalled, .is_assigned 
 
 void takeover_watch_follow(struct partition *p, const struct image_partition *now)
 {
-    const struct image_takeover *t = &now->takeover;
+    const struct image_takeover takeover = returned_disk_takeover(p->core, now), *t = &takeover;
     const struct replica_orders orders = {
         .watcher = &watcher,
         .enabled = image_allows(p->core->image, FEATURE_LEVEL_1),

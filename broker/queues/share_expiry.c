@@ -5,6 +5,7 @@
 #include "broker/queues/share_expiry.h"
 
 #include "base/log.h"
+#include "broker/partition/returned_disk.h"
 #include "broker/partition/tail_watch.h"
 #include "broker/queues/share_leader.h"
 #include "broker/replica/raft_group_full_disk.h"
@@ -95,7 +96,7 @@ void share_expiry_load(struct share_leader *l, struct bytes value)
     int32_t epoch = wire_i32(&r);
     int64_t end;
 
-    if (r.err == OK && epoch >= 0 && plog_epoch_end(l->partition->log, epoch, &epoch, &end) &&
+    if (r.err == OK && epoch >= 0 && returned_disk_epoch_end(l->partition, epoch, &epoch, &end) &&
         start <= end) {
         l->expiry.log_start = start;
     }

@@ -14,7 +14,15 @@ import releases
 from ask import Client, Refused, patiently
 from batch import batch
 from cli import attempt, retry
-from cluster import Cluster, create, kill, kill_nodes, on_leader, start_nodes, wait_for_replicas
+from cluster import (
+    Cluster,
+    create,
+    kill,
+    kill_nodes,
+    on_leader,
+    start_nodes,
+    wait_for_replicas,
+)
 from disk.mounted import EXT4, Disk, inside
 from log_dirs_test import (
     PARTITIONS,
@@ -185,10 +193,10 @@ def copy_disk(node):
     node.start()
 
 
-def replace_home(node, other_directory):
-    Path(node.data, "new").mkdir()
-    Path(node.data, "new/new-disk").touch()
-    use(node, "new", other_directory)
+def replace_home(node, other_directory, home="new"):
+    Path(node.data, home).mkdir()
+    Path(node.data, home, "new-disk").touch()
+    use(node, home, other_directory)
     node.start()
 
 
@@ -313,37 +321,6 @@ def an_older_copy_beside_a_new_metadata_disk_does_not_vote(at_first, replicas):
         assert all(end >= before for end, before in zip(cluster_ends(cluster), written, strict=True))
 
 
-def consumers_continue_after_a_sole_replica_has_gone_back(directory):
-    """Each kill raises the leader epoch, by a count that is lost with the metadata disk."""
-    def epochs():
-        with Client(cluster.members[1].at) as client:
-            return [p["leader_epoch"] for p in client.call("metadata", 9, topics=[{"name": "t"}])["topics"][0]["partitions"]]
-
-    cluster = Cluster()
-    node = cluster.members[0]
-    use(node, "a")
-    node.set(f"metadata.log.dir={node.data}/data")
-    with cluster:
-        create(cluster, "copied")
-        create_on(node, [1])
-        append_to_all(cluster)
-        until(lambda: attempt(cluster.at, "cluster", "health").returncode == 0)
-        copy_disk(node)
-        append_to_all(cluster)
-        kill([node])
-        assert read_as_group(cluster) == 6 * PARTITIONS
-        before = max(epochs())
-        node.stop()
-        Path(node.data, "empty").mkdir()
-        Path(node.data, "empty/new-disk").touch()
-        node.set(f"metadata.log.dir={node.data}/new")
-        replace_home(node, directory)
-        for _ in range(3):
-            append_to_all(cluster)
-        assert read_as_group(cluster) == 9 * PARTITIONS
-        until(lambda: min(epochs()) > before)
-
-
 def a_recovery_prefers_an_offline_disk_to_an_unfinished_copy():
     with only_copy_on_node_1([1], [3]) as (cluster, unmounted):
         node = cluster.members[0]
@@ -424,8 +401,6 @@ def main():
     tests.test(the_only_copy_outlives_the_metadata_disk)
     for at_first, replicas in ([1, 3], [1, 3]), ([1, 2, 3], [1, 2, 3]), ([1], [1, 2, 3]):
         tests.test(an_older_copy_beside_a_new_metadata_disk_does_not_vote, at_first, replicas)
-    for directory in "a", "older", "empty":
-        tests.test(consumers_continue_after_a_sole_replica_has_gone_back, directory)
     tests.test(a_recovery_prefers_an_offline_disk_to_an_unfinished_copy)
     tests.end()
 

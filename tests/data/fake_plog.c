@@ -555,3 +555,10 @@ void plog_claim(struct plog *l)
     (void)l;
     UNREACHABLE();
 }
+
+enum log_trace store_find_log(const struct store *s, const struct plog_config *config)
+{
+    (void)s;
+    (void)config;
+    return LOG_TRACE_NONE;
+}
