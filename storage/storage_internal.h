@@ -278,11 +278,19 @@ static inline bool plog_is_found(const struct plog *l, const struct segment *g)
     return g->at < l->stable.at;
 }
 
-/* Is all before this segment known to be committed? The log start may be ahead of what this replica knows; only before it knows
- * anything, records before the start count as committed. An unreplicated mirror has internal entries but no configuration. */
+/* An unreplicated log has internal entries if it is a mirror or has skipped epochs, but it has no configuration. */
+static inline bool plog_is_unreplicated(const struct plog *l)
+{
+    return l->raft == NULL ||
+           (l->raft->configuration_count == 0 &&
+            (l->raft->mirror_count > 0 || (l->raft->note_len == 0 && l->raft->committed == 0)));
+}
+
+/* True if all entries before this segment are known to be committed. The log start may be ahead of the commit index that this replica
+ * knows, so it counts only until the replica knows one. */
 static inline bool plog_is_committed(const struct plog *l, const struct segment *g)
 {
-    return l->raft == NULL || (l->raft->mirror_count > 0 && l->raft->configuration_count == 0) ||
+    return plog_is_unreplicated(l) ||
            segment_index(g) <=
                (l->raft->committed > 0 ? l->raft->committed : plog_index_of(l, l->start));
 }
