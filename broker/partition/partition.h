@@ -124,8 +124,8 @@ static inline bool producer_fence_equal(struct producer_fence a, struct producer
 {
     return a.leader_epoch == b.leader_epoch && a.last_end == b.last_end;
 }
-/* Does it still hold that this partition is part of the producer's transaction? NOT_LEADER_OR_FOLLOWER: it must be found out again.
- * NOT_ENOUGH_REPLICAS, which producers repeat: one has ended meanwhile, and it may be the one before. */
+/* Checks that the partition is still in the producer's transaction. Retry after NOT_LEADER_OR_FOLLOWER (a new epoch) and
+ * NOT_ENOUGH_REPLICAS (a marker has arrived). INVALID_TXN_STATE: the open transaction is from before a forced recovery. */
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
                                        struct producer_fence was);
 

@@ -5,6 +5,7 @@
 #include "broker/partition/partition.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/returned_disk.h"
+#include "protocol/election_type.h"
 #include "storage/plog_producers.h"
 
 int64_t partition_high_watermark(const struct partition *p)
@@ -38,6 +39,18 @@ struct producer_fence partition_producer_fence(const struct partition *p, int64_
     };
 }
 
+/* True if the producer's open transaction began before a forced recovery or a restore, which may have lost its abort marker. The next
+ * transaction would then join it, and commit the aborted records. A producer that is refused aborts, which ends both. */
+static bool may_have_lost_marker(const struct partition *p, int64_t producer_id)
+{
+    const int64_t begun_at = p->replica.role.epoch < FORCED_TERM_GAP
+                                 ? -1
+                                 : transactions_begun_at(partition_transactions(p), producer_id);
+
+    return begun_at >= 0 &&
+           partition_epoch_at(p, begun_at) < p->replica.role.epoch - FORCED_TERM_GAP / 2;
+}
+
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
                                        struct producer_fence was)
 {
@@ -47,6 +60,9 @@ enum kafka_error partition_check_stand(const struct partition *p, int64_t produc
     }
     if (was.leader_epoch != p->replica.role.epoch) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (may_have_lost_marker(p, producer_id)) {
+        return KAFKA_INVALID_TXN_STATE;
     }
     return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||
                    producer_fence_equal(partition_producer_fence(p, producer_id), was)
