@@ -203,8 +203,12 @@ static enum err find_positions(struct cli *c, struct dead_letters *d)
             return client_refused(c->client, "cannot read the offsets", error, BYTES_NULL);
         }
         at = MIN(MAX(at, starts[i].offset), ends[i].offset);
-        d->partitions[i] = (struct consumer_partition){
-            i, ends[i].leader, starts[i].offset, ends[i].offset, at, ends[i].offset, 0};
+        d->partitions[i] = (struct consumer_partition){.index = i,
+                                                       .leader = ends[i].leader,
+                                                       .start = starts[i].offset,
+                                                       .end = ends[i].offset,
+                                                       .at = at,
+                                                       .to = ends[i].offset};
         d->pending += d->sqs_queue.len == 0
                           ? ends[i].offset - at
                           : lag_of(&redriven, d->topic.name, i, ends[i].offset - at);

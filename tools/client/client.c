@@ -141,17 +141,25 @@ void client_create_topics(struct client *c, bool yes)
     c->creates = yes;
 }
 
-int32_t client_leader(const struct metadata_response *m, struct bytes topic, int32_t partition)
+const struct metadata_response_partition *client_partition(const struct metadata_response *m,
+                                                           struct bytes topic, int32_t partition)
 {
     for (int32_t i = 0; i < m->topics.len; i++) {
         const struct metadata_response_topic *t = &m->topics.at[i];
         for (int32_t j = 0; bytes_equal(t->name, topic) && j < t->partitions.len; j++) {
             if (t->partitions.at[j].partition_index == partition) {
-                return t->partitions.at[j].leader_id;
+                return &t->partitions.at[j];
             }
         }
     }
-    return CLIENT_ANY_BROKER;
+    return NULL;
+}
+
+int32_t client_leader(const struct metadata_response *m, struct bytes topic, int32_t partition)
+{
+    const struct metadata_response_partition *p = client_partition(m, topic, partition);
+
+    return p == NULL ? CLIENT_ANY_BROKER : p->leader_id;
 }
 
 struct bytes client_error_text(struct arena *arena, struct bytes what, enum kafka_error error,

@@ -113,6 +113,9 @@ enum err client_metadata(struct client *c, struct arena *arena, const struct byt
                          int32_t name_count, struct metadata_response *out);
 /* The leader of a partition by the newest metadata, CLIENT_ANY_BROKER when it is not known. */
 int32_t client_leader(const struct metadata_response *m, struct bytes topic, int32_t partition);
+/* Returns NULL if the response does not list the partition. */
+const struct metadata_response_partition *client_partition(const struct metadata_response *m,
+                                                           struct bytes topic, int32_t partition);
 
 /* "orders: UNKNOWN_TOPIC_OR_PARTITION (3): no such topic" for people; `error` is not NONE. */
 struct bytes client_error_text(struct arena *arena, struct bytes what, enum kafka_error error,

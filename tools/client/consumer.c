@@ -95,6 +95,7 @@ static struct fetch_request_topics topics_of(struct consumer *c, int32_t leader,
         if (p->leader == leader && !is_done(p)) {
             struct fetch_request_partition *out = &t->partitions.at[len++];
             out->partition = p->index;
+            out->current_leader_epoch = p->checks_epoch ? p->leader_epoch : -1;
             out->fetch_offset = p->at;
             out->partition_max_bytes = FETCH_PARTITION_BYTES_MAX;
         }
@@ -146,7 +147,11 @@ static void refresh(struct consumer *c)
     enum err e = client_metadata(c->options.client, &c->arena, &c->options.topic, 1, &m);
     for (int32_t i = 0; e == OK && i < c->options.partition_count; i++) {
         struct consumer_partition *p = &c->options.partitions[i];
-        p->leader = client_leader(&m, c->options.topic, p->index);
+        const struct metadata_response_partition *now =
+            client_partition(&m, c->options.topic, p->index);
+
+        p->leader = now == NULL ? CLIENT_ANY_BROKER : now->leader_id;
+        p->leader_epoch = now == NULL ? -1 : now->leader_epoch;
     }
     drop_response(c);
 }
@@ -227,7 +232,7 @@ static bool rewind_over_loss(struct consumer *c, struct consumer_partition *p)
 {
     struct offset_for_leader_epoch_request_partition partition = {
         .partition = p->index,
-        .current_leader_epoch = -1,
+        .current_leader_epoch = p->leader_epoch,
         .leader_epoch = MIN(p->epoch, INT32_MAX - FORCED_TERM_GAP) + FORCED_TERM_GAP / 2};
     struct offset_for_leader_epoch_request_topic topic = {.topic = c->options.topic,
                                                           .partitions = {&partition, 1}};
@@ -247,15 +252,18 @@ static bool rewind_over_loss(struct consumer *c, struct consumer_partition *p)
     return true;
 }
 
-static bool suggests_loss(const struct consumer_partition *p,
-                          const struct fetch_response_partition *rs)
+/* Validates p->at once the leader has accepted a new epoch. Returns false if the leader cannot tell yet. */
+static bool follow_epoch(struct consumer *c, struct consumer_partition *p, enum kafka_error error)
 {
-    struct bytes records = rs->records;
-    struct batch first;
-
-    return p->epoch > 0 && (rs->error_code == KAFKA_OFFSET_OUT_OF_RANGE ||
-                            (batch_next(&records, &first) == OK &&
-                             (int64_t)first.header.leader_epoch - p->epoch > FORCED_TERM_GAP / 2));
+    if (!p->checks_epoch || (error != KAFKA_NONE && error != KAFKA_OFFSET_OUT_OF_RANGE)) {
+        return true;
+    }
+    if (p->epoch >= 0 && (int64_t)p->leader_epoch - p->epoch > FORCED_TERM_GAP / 2 &&
+        !rewind_over_loss(c, p)) {
+        return false;
+    }
+    p->epoch = MAX(p->epoch, p->leader_epoch);
+    return true;
 }
 
 static enum err take_partition(struct consumer *c, const struct fetch_response_partition *rs)
@@ -267,7 +275,7 @@ static enum err take_partition(struct consumer *c, const struct fetch_response_p
     }
     const int64_t fetched_at = p->at;
 
-    if (suggests_loss(p, rs) && !rewind_over_loss(c, p)) {
+    if (!follow_epoch(c, p, rs->error_code)) {
         c->refusal = (struct consumer_refusal){p, KAFKA_LEADER_NOT_AVAILABLE, -1, -1};
         c->unsettled = true;
         return OK;
@@ -358,7 +366,6 @@ static enum err next_batch(struct consumer *c)
         }
         TRY(e);
         const struct batch_header *h = &c->batch.header;
-        c->now->epoch = c->now->epoch > 0 ? MAX(c->now->epoch, h->leader_epoch) : 0;
         bool aborted = c->options.read_committed && aborted_filter_drops(&c->aborted, h);
         if (batch_next_offset(h) <= c->now->at) {
             continue;

@@ -20,8 +20,10 @@ struct consumer_partition {
     int64_t start, end; /* of its log when the reading began */
     int64_t at;         /* the next offset to read */
     int64_t to;         /* stop before this one; INT64_MAX: never */
-    /* Optional: the leader epoch when the reading began. If it is set, `at` moves back over records that an unclean election loses. */
-    int32_t epoch;
+    /* If set, `at` moves back over records that an unclean election loses. Both epochs must then start as the leader's. */
+    bool checks_epoch;
+    int32_t epoch;        /* the last leader epoch in which `at` was valid */
+    int32_t leader_epoch; /* from the latest metadata */
 };
 
 struct consumed {

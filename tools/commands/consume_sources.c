@@ -293,7 +293,10 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
                                         .to = committed[i]};
         if (partitions.at[i] >= 0 && partitions.at[i] < topic->partitions.len &&
             topic->partitions.at[partitions.at[i]].partition_index == partitions.at[i]) {
-            s->partitions[i].epoch = MAX(topic->partitions.at[partitions.at[i]].leader_epoch, 0);
+            struct consumer_partition *p = &s->partitions[i];
+
+            p->epoch = p->leader_epoch = topic->partitions.at[p->index].leader_epoch;
+            p->checks_epoch = true;
         }
         s->committed[i] = committed[i];
         s->waits[i] = true;
