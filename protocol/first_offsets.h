@@ -21,7 +21,8 @@
 /* The coordinator's error for such a partition. No client sees it. */
 #define FIRST_OFFSET_WANTED KAFKA_OFFSET_NOT_AVAILABLE
 
-/* The replica_id of the coordinator's ListOffsets. The leader refuses it until it knows of the failover, and so has paused retention. */
+/* The replica_id of the coordinator's ListOffsets. The leader refuses it until it knows of the failover, and so has paused retention.
+ * In OffsetForLeaderEpoch, it asks for leader epoch -1 in the response if the epoch ends at the log start. */
 enum { FIRST_OFFSET_REPLICA_ID = -30770 };
 
 /* Returns true for the texts that only a link may write. */

@@ -170,9 +170,9 @@ static void recover_sole_replicas(struct metadata *m, int32_t broker, bool keeps
             }
         }
         if (count > 0 && !keeps_disks) {
-            log_warn("a node has lost its disks, so its sole replicas start again empty",
-                     "node=%d topic=%.*s partition_count=%d", broker, BYTES_ARG(topic->name),
-                     count);
+            log_warn(
+                "a node has changed its disks, so its sole replicas have only what is on those",
+                "node=%d topic=%.*s partition_count=%d", broker, BYTES_ARG(topic->name), count);
         }
     }
 }

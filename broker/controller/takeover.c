@@ -89,7 +89,9 @@ bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t
     struct image_partition now = *old;
     int32_t recorded = MAX(old->takeover.term, leader_of(topic, partition).epoch);
     int64_t seen = MAX((int64_t)term_seen, (int64_t)recorded);
-    int64_t term = MAX(seen + FORCED_TERM_GAP, (int64_t)RESTORE_EPOCH_GAP);
+    /* The old disk of a sole replica may return and hold elections, and must still be a whole gap behind (returned_disk.h). */
+    int64_t gap = old->replica_count == 1 ? 2 * FORCED_TERM_GAP : FORCED_TERM_GAP;
+    int64_t term = MAX(seen + gap, (int64_t)RESTORE_EPOCH_GAP);
 
     ASSERT(old->replica_count <= PARTITION_REPLICA_COUNT_MAX && survivor < old->replica_count);
     if (term >= INT32_MAX) {

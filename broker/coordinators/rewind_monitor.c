@@ -88,7 +88,8 @@ static void ask_next(struct task *t)
             .leader_epoch = u->last_epoch};
         struct offset_for_leader_epoch_request_topic topic = {.topic = u->topic,
                                                               .partitions = {&partition, 1}};
-        const struct offset_for_leader_epoch_request in = {.replica_id = -1, .topics = {&topic, 1}};
+        const struct offset_for_leader_epoch_request in = {.replica_id = FIRST_OFFSET_REPLICA_ID,
+                                                           .topics = {&topic, 1}};
 
         if (u->check == OFFSET_CHECK_PROMOTED) {
             m->failed += !offsets_rewind(m->groups, u, -1);
@@ -120,6 +121,7 @@ static void answered(struct task *t)
             ? m->response.topics.at[0].partitions.at
             : NULL;
 
+    m->offsets[m->at].ends_at_start = p != NULL && p->leader_epoch < 0;
     m->failed += p == NULL || p->error_code != KAFKA_NONE || p->end_offset < 0 ||
                  !offsets_rewind(m->groups, &m->offsets[m->at], p->end_offset);
     m->at++;

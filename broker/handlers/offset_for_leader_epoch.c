@@ -5,6 +5,8 @@
  */
 #include "schema/offset_for_leader_epoch.h"
 #include "broker/handlers/handler.h"
+#include "broker/partition/remote_log.h"
+#include "protocol/first_offsets.h"
 #include "schema/dispatch.h"
 
 struct asking {
@@ -12,6 +14,7 @@ struct asking {
     struct request *rq;
     const struct offset_for_leader_epoch_request_partition *in;
     struct offset_for_leader_epoch_response_partition *out;
+    bool marks_start; /* see FIRST_OFFSET_REPLICA_ID */
     enum kafka_error error;
     int32_t epoch;
     int64_t end_offset;
@@ -29,6 +32,9 @@ static void epoch_at_owner(struct partition_op *op, struct partition *p)
         a->epoch = -1;
         a->end_offset = -1;
     }
+    if (a->error == KAFKA_NONE && a->marks_start && a->end_offset == partition_log_start(p)) {
+        a->epoch = -1;
+    }
     partition_op_finish(op);
 }
 
@@ -42,7 +48,7 @@ static void epoch_back_home(struct partition_op *op)
     request_release(a->rq);
 }
 
-static void ask(struct request *rq, const struct image_topic *topic,
+static void ask(struct request *rq, const struct image_topic *topic, int32_t replica_id,
                 const struct offset_for_leader_epoch_request_partition *in,
                 struct offset_for_leader_epoch_response_partition *out)
 {
@@ -63,6 +69,7 @@ static void ask(struct request *rq, const struct image_topic *topic,
         .rq = rq,
         .in = in,
         .out = out,
+        .marks_start = replica_id == FIRST_OFFSET_REPLICA_ID,
         .epoch = -1,
         .end_offset = -1,
     };
@@ -88,7 +95,7 @@ void handle_offset_for_leader_epoch(struct request *rq,
         for (int32_t j = 0; j < to->partitions.len; j++) {
             to->partitions.at[j].partition = from->partitions.at[j].partition;
             if (allowed) {
-                ask(rq, topic, &from->partitions.at[j], &to->partitions.at[j]);
+                ask(rq, topic, in->replica_id, &from->partitions.at[j], &to->partitions.at[j]);
             } else {
                 to->partitions.at[j].error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
             }

@@ -1,6 +1,6 @@
 /* broker/partition/returned_disk.c: compares a position's epoch with those of the log.
  *
- * Forced recoveries are at least FORCED_TERM_GAP epochs apart, so a smaller distance means that the log has served the epoch.
+ * Forced recoveries of a sole replica are twice FORCED_TERM_GAP epochs apart, so a log that is within one gap has served the epoch.
  */
 #include "broker/partition/returned_disk.h"
 

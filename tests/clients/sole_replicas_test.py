@@ -3,9 +3,9 @@
 import contextlib
 from pathlib import Path
 
-from ask import Client
-from cli import attempt, retry, weir
-from cluster import Cluster, create, kill
+from ask import Client, accept
+from cli import Running, attempt, command, retry, weir
+from cluster import Cluster, create, kill, on_leader
 from log_dirs_test import PARTITIONS, use
 from lost_disks_test import (
     append_to_all,
@@ -18,6 +18,7 @@ from lost_disks_test import (
     replace_home,
 )
 from node import WAIT_S, Tests, until
+from transaction_client import NewProducer, Producer, committed, described, refused, repeat
 
 
 def consumers_continue_after_a_sole_replica_has_gone_back(directory):
@@ -89,27 +90,102 @@ def await_health(cluster):
     until(lambda: attempt(cluster.at, "cluster", "health").returncode == 0 and not is_reassigning(cluster.members[1]))
 
 
+def serve_from(cluster, disk, probe):
+    await_health(cluster)
+    switch_disks(cluster.members[0], disk)
+    await_leaders_or_plan(cluster, probe)
+
+
 def consumers_skip_nothing_when_a_disk_returns(at_first):
-    with sole_replicas(at_first) as (cluster, node):
+    with sole_replicas(at_first) as (cluster, _):
         append_to_all(cluster)
-        for empty in "first", "second":
-            switch_disks(node, empty)
-            await_leaders_or_plan(cluster, empty)
-            retry(cluster.at, "partition", "recover", "t", "--yes")
+        for step, disk in enumerate(("first", "second", "data", "third", "data")):
+            serve_from(cluster, disk, f"probe-{step}")
+            if disk != "data":
+                retry(cluster.at, "partition", "recover", "t", "--yes")
+                append_to_all(cluster)
+            count = (6 if disk == "data" else 3) * PARTITIONS
+            assert read_as_group(cluster) == count
+            work(cluster, count)
+
+
+def a_running_consumer_reads_each_disk_once():
+    with sole_replicas([1]) as (cluster, _), Running(command(cluster.at, "consume", "t", "-g", "live", "--timeout", "120")) as consumer:
+        for disk, count in (None, 6), ("empty", 9), ("data", 18):
+            if disk:
+                serve_from(cluster, disk, disk)
             append_to_all(cluster)
-            assert read_as_group(cluster) == 3 * PARTITIONS
-            work(cluster, 3 * PARTITIONS)
-            await_health(cluster)
-        switch_disks(node, "data")
-        await_leaders_or_plan(cluster, "returned")
-        assert read_as_group(cluster) == 6 * PARTITIONS
-        work(cluster, 6 * PARTITIONS)
+            until(lambda count=count: len(consumer.lines()) >= count * PARTITIONS, f"{count} records of each partition")
+        await_health(cluster)
+        assert len(consumer.lines()) == 18 * PARTITIONS
+
+
+def a_group_moves_up_to_the_start_of_a_returned_log():
+    def offset(client):
+        response = client.call("offset_fetch", 7, group_id="readers", topics=[{"name": "t", "partition_indexes": [0]}])
+        return accept(accept(response, "OffsetFetch")["topics"][0]["partitions"][0], "OffsetFetch")["committed_offset"]
+
+    with sole_replicas([1]) as (cluster, _):
+        append_to_all(cluster)
+        weir(cluster.at, "topic", "trim", "t", "--to", "5", "--yes")
+        serve_from(cluster, "empty", "probe")
+        append_to_all(cluster)
+        assert read_as_group(cluster) == 3 * PARTITIONS
+        serve_from(cluster, "data", "returned")
+        assert on_leader(cluster, offset) == 5
+
+
+def a_returned_log_is_compacted():
+    with sole_replicas([1]) as (cluster, node):
+        node.set("log.cleaner.backoff.ms=50")
+        serve_from(cluster, "empty", "probe")
+        serve_from(cluster, "data", "returned")
+        weir(cluster.at, "config", "set", "--topic", "t", "cleanup.policy=compact", "segment.ms=100", "max.compaction.lag.ms=100")
+        for _ in range(2):
+            append_to_all(cluster)
+        until(lambda: len(weir(cluster.at, "consume", "t", "-e")[0].splitlines()) == PARTITIONS, "one record in each partition")
+
+
+class AnyNode:
+    """Sends each request to the node that is its leader or coordinator."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def call(self, *arguments, **fields):
+        def ask(client):
+            response = client.call(*arguments, **fields)
+            for error in "NOT_COORDINATOR", "NOT_LEADER_OR_FOLLOWER":
+                if error in str(response):
+                    accept({"error_code": error}, arguments[0])
+            return response
+
+        return on_leader(self.cluster, ask)
+
+
+def a_lost_abort_marker_commits_nothing(version):
+    def end(commit):
+        repeat(producer.end, commit)
+        until(lambda: described(client, "writer")["transaction_state"].startswith("Complete"))
+
+    with sole_replicas([1]) as (cluster, _):
+        client = AnyNode(cluster)
+        producer = (Producer if version == 1 else NewProducer)(client, "writer", 600000)
+        producer.send("t", 0, b"aborted")
+        serve_from(cluster, "empty", "probe")
+        end(False)
+        serve_from(cluster, "data", "returned")
+        assert refused(producer.send, "t", 0, b"refused") == "INVALID_TXN_STATE"
+        end(False)
+        for value in b"first", b"second":
+            producer.send("t", 0, value)
+        end(True)
+        assert committed(client, "t", 0, 3) == [b"first", b"second"]
 
 
 def a_returning_disk_keeps_its_records_until_it_is_registered():
     with sole_replicas([1]) as (cluster, node):
-        switch_disks(node, "empty")
-        await_leaders_or_plan(cluster, "probe")
+        serve_from(cluster, "empty", "probe")
         await_health(cluster)
         node.stop()
         use(node, "data", "a")  # with several directories, it fetches the metadata but is refused
@@ -126,4 +202,9 @@ for directory in "a", "older", "empty":
 for at_first in [1], [1, 2], [2]:
     tests.test(consumers_skip_nothing_when_a_disk_returns, at_first)
 tests.test(a_returning_disk_keeps_its_records_until_it_is_registered)
+tests.test(a_running_consumer_reads_each_disk_once)
+tests.test(a_group_moves_up_to_the_start_of_a_returned_log)
+tests.test(a_returned_log_is_compacted)
+for version in 1, 2:
+    tests.test(a_lost_abort_marker_commits_nothing, version)
 tests.end()

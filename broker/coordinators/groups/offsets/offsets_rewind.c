@@ -181,7 +181,9 @@ bool offsets_rewind(struct groups *g, const struct unchecked_offset *u, int64_t 
     }
     const struct offset_commit_key key = {
         .group = u->group, .topic = u->topic, .partition = u->partition};
-    const bool is_first = u->check != OFFSET_CHECK_RECOVERY, is_lost = !is_first && o->offset > end;
+    const bool is_first = u->check != OFFSET_CHECK_RECOVERY;
+    const bool is_lost =
+        !is_first && (u->ends_at_start ? o->offset >= 0 && o->offset != end : o->offset > end);
 
     if (!is_first) {
         offsets_set_mark(
