@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Commands during which the controller or a coordinator changes. A proxy in front of one node scripts the responses."""
 import contextlib
+import itertools
 import json
 import pathlib
 import socket
 import struct
 import threading
+import time
 
 from acl_cluster import AUTHORIZER
 from ask import Client, api
@@ -258,6 +260,30 @@ def a_list_includes_a_coordinator_that_moves(s, noun, name, field):
         assert set(s.run_with(name, [nothing, nothing], f"{noun} list -o name")[0].split()) == {"moving"}
 
 
+def a_consumer_follows_a_leader_that_returns_at_its_deadline(s):
+    def refuse(error, delay_s=0):
+        def step(_, forward):
+            time.sleep(delay_s)
+            response = forward()
+            response["responses"][0]["partitions"][0].update(error_code=error, records=b"")
+            errors.append(error)
+            return response
+        return step
+
+    def metadata(_, forward):
+        response = forward()
+        for topic in response["topics"] if "FENCED_LEADER_EPOCH" not in errors else ():
+            topic["partitions"][0]["leader_epoch"] -= 1
+        return response
+
+    errors = []
+    weir(s.node.at, "topic", "create", "fenced", "-p", "1")
+    weir(s.node.at, "produce", "fenced", "record")
+    steps = refuse("NOT_LEADER_OR_FOLLOWER"), refuse("NOT_LEADER_OR_FOLLOWER", 4), refuse("FENCED_LEADER_EPOCH", 4)
+    with s.proxy.endless("metadata", itertools.repeat(metadata)):
+        assert s.run_with("fetch", steps, "consume fenced -e --timeout 8")[0] == "record\n"
+
+
 tests, setup = Tests(), Setup()
 with setup.node:
     tests.test(a_change_that_was_applied_succeeds, setup)
@@ -268,6 +294,7 @@ with setup.node:
     tests.test(tokens_survive_a_failover, setup)
     tests.test(features_change_across_a_failover, setup)
     tests.test(a_reclaim_is_repeated, setup)
+    tests.test(a_consumer_follows_a_leader_that_returns_at_its_deadline, setup)
     tests.test(a_pair_that_an_old_controller_leaves_offline_gets_advice, setup)
     tests.test(a_node_that_was_unregistered_is_removed, setup)
     weir(setup.node.at, "topic", "create", "read")

@@ -166,6 +166,16 @@ static enum err retry(struct consumer *c, enum err e)
     return ERR_AGAIN;
 }
 
+/* Returns true if fresh metadata has a newer epoch for the fenced partition. Its leader is back, even if the retries are used up. */
+static bool finds_new_epoch(struct consumer *c)
+{
+    const struct consumer_partition *p = c->refusal.partition;
+    const int32_t fenced = p->leader_epoch;
+
+    refresh(c);
+    return p->leader_epoch > fenced;
+}
+
 /* Others may have one: nobody would look for that of this partition. */
 static bool lacks_leader(const struct consumer *c)
 {
@@ -199,7 +209,9 @@ static enum err ask(struct consumer *c)
     }
     if (c->unsettled) {
         c->unsettled = false;
-        return retry(c, refused(c));
+        return c->refusal.error == KAFKA_FENCED_LEADER_EPOCH && finds_new_epoch(c)
+                   ? ERR_AGAIN
+                   : retry(c, refused(c));
     }
     if (next_leader(c, -1) < 0) {
         return lacks_leader(c) ? retry(c, fail(ERR_CLOSED, "no partition has a leader"))
