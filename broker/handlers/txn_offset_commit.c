@@ -66,6 +66,9 @@ static void run_checked(struct machine *m, struct coordinator_request *r)
         error =
             KAFKA_INVALID_PRODUCER_EPOCH; /* a marker written since the check has fenced the producer */
     }
+    if (error == KAFKA_INVALID_TXN_STATE && t->checks.knows_abortable) {
+        error = KAFKA_TRANSACTION_ABORTABLE; /* the other one is fatal for clients here */
+    }
     r->refuse(&r->call,
               error == KAFKA_NOT_LEADER_OR_FOLLOWER ? KAFKA_NOT_COORDINATOR : error_of(error));
     r->call.answer(&r->call);

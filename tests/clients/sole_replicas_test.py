@@ -66,8 +66,11 @@ def switch_disks(node, *directories):
 
 
 @contextlib.contextmanager
-def sole_replicas(at_first):
+def sole_replicas(at_first, *settings):
     cluster = Cluster()
+    for member in cluster.members:
+        for setting in settings:
+            member.set(setting)
     node = cluster.members[0]
     use(node, "data")
     with cluster:
@@ -163,23 +166,43 @@ class AnyNode:
         return on_leader(self.cluster, ask)
 
 
-def a_lost_abort_marker_commits_nothing(version):
-    def end(commit):
-        repeat(producer.end, commit)
-        until(lambda: described(client, "writer")["transaction_state"].startswith("Complete"))
+def end(producer, commit):
+    repeat(producer.end, commit)
+    until(lambda: described(producer.client, producer.name)["transaction_state"].startswith("Complete"))
 
+
+def a_lost_abort_marker_commits_no_offset():
+    with sole_replicas([1], "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as (cluster, _):
+        client = AnyNode(cluster)
+        moves = [{"name": "__consumer_offsets", "partitions": [{"partition_index": 0, "replicas": [1]}]}]
+        until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
+        await_health(cluster)
+        producer = NewProducer(client, "writer", 600000)
+        repeat(producer.commit_offset, "exact", "t", 0, 1)
+        serve_from(cluster, "empty", "probe")
+        retry(cluster.at, "partition", "recover", "--yes", "--accept-loss")
+        end(producer, False)
+        serve_from(cluster, "data", "returned")
+        assert refused(repeat, producer.commit_offset, "exact", "t", 1, 1) == "TRANSACTION_ABORTABLE"
+        end(producer, False)
+        repeat(producer.commit_offset, "exact", "t", 1, 1)
+        end(producer, True)
+        assert list(on_leader(cluster, lambda one: one.committed("exact"))) == [("t", 1)]
+
+
+def a_lost_abort_marker_commits_nothing(version):
     with sole_replicas([1]) as (cluster, _):
         client = AnyNode(cluster)
         producer = (Producer if version == 1 else NewProducer)(client, "writer", 600000)
         producer.send("t", 0, b"aborted")
         serve_from(cluster, "empty", "probe")
-        end(False)
+        end(producer, False)
         serve_from(cluster, "data", "returned")
         assert refused(producer.send, "t", 0, b"refused") == "INVALID_TXN_STATE"
-        end(False)
+        end(producer, False)
         for value in b"first", b"second":
             producer.send("t", 0, value)
-        end(True)
+        end(producer, True)
         assert committed(client, "t", 0, 3) == [b"first", b"second"]
 
 
@@ -207,4 +230,5 @@ tests.test(a_group_moves_up_to_the_start_of_a_returned_log)
 tests.test(a_returned_log_is_compacted)
 for version in 1, 2:
     tests.test(a_lost_abort_marker_commits_nothing, version)
+tests.test(a_lost_abort_marker_commits_no_offset)
 tests.end()
