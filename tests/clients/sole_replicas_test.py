@@ -18,7 +18,14 @@ from lost_disks_test import (
     replace_home,
 )
 from node import WAIT_S, Tests, until
-from transaction_client import NewProducer, Producer, committed, described, refused, repeat
+from transaction_client import (
+    NewProducer,
+    Producer,
+    committed,
+    described,
+    refused,
+    repeat,
+)
 
 
 def consumers_continue_after_a_sole_replica_has_gone_back(directory):
