@@ -98,8 +98,7 @@ struct convergence {
 /* While a queue drains, a part that has converged may be polled in the middle of one of the queue's writes. */
 static bool is_disturbed(const struct world *w, const struct convergence *c, int part)
 {
-    return w->drawn[part].row->part->pending_seconds == NULL &&
-           sim_now(w->sim) < MIN(c->done_us[part], c->working_us) + WRITE_US_MAX;
+    return sim_now(w->sim) < MIN(c->done_us[part], c->working_us) + WRITE_US_MAX;
 }
 
 /* Polls all parts. Returns true if nothing is pending. */
@@ -120,7 +119,9 @@ static bool ask_parts(struct world *w, struct convergence *c)
         const uint32_t seconds_max =
             p->pending_seconds == NULL ? CONVERGE_SECONDS : p->pending_seconds(w->drawn[i].state);
 
-        c->working_us = p->pending_seconds != NULL ? sim_now(w->sim) : c->working_us;
+        if (p->pending_seconds != NULL && seconds < seconds_max) {
+            c->working_us = sim_now(w->sim);
+        }
         sim_note(w->sim, "pending: %s", pending);
         SCENARIO_CHECK(seconds < seconds_max || is_disturbed(w, c, i),
                        "%s: no convergence after %" PRIu64 " s: %s", w->drawn[i].row->name, seconds,
