@@ -33,8 +33,8 @@ struct unchecked_offset {
     int32_t partition;
     int32_t forced_term; /* of the partition's last recovery */
     int32_t last_epoch;  /* records of later leader epochs were written after the commit */
-    bool
-        ends_at_start; /* set by the caller: last_epoch ends at the log start, so a lower offset moves up */
+    /* Set by the caller if last_epoch ends at the log start. A lower offset then moves up. */
+    bool ends_at_start;
 };
 
 /* Call when a transaction commits an offset. May be called inside an operation. */
