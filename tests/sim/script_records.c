@@ -7,6 +7,8 @@
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
 #include "schema/list_offsets.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
 #include "schema/produce.h"
 #include "schema/share_fetch.h"
 #include "schema/share_group_heartbeat.h"
@@ -206,6 +208,50 @@ void script_read_all(struct script_client *c, struct script_reader *r)
             script_sleep(c, RETRY_US);
         }
     }
+}
+
+/* ---- committed offsets ---- */
+
+bool script_try_load_offset(struct script_client *c, int coordinator, struct bytes group_id,
+                            struct script_reader *r)
+{
+    struct offset_fetch_request_group_topic topic = {.name = bytes_of(r->topic),
+                                                     .topic_id = script_topic_id(c, r->topic),
+                                                     .partition_indexes = {&r->partition, 1}};
+    struct offset_fetch_request_group group = {
+        .group_id = group_id, .member_epoch = -1, .topics = {&topic, 1}};
+    struct offset_fetch_request rq;
+    struct offset_fetch_response rs;
+
+    offset_fetch_request_init(&rq);
+    rq.groups = (struct offset_fetch_request_groups){&group, 1};
+    if (!script_try(c, coordinator, API_OFFSET_FETCH, &rq, &rs) ||
+        rs.groups.at[0].error_code != KAFKA_NONE) {
+        return false;
+    }
+    const struct offset_fetch_response_group_partition *p =
+        rs.groups.at[0].topics.at[0].partitions.at;
+
+    r->next = MAX(p->committed_offset, INT64_C(0));
+    return p->error_code == KAFKA_NONE;
+}
+
+bool script_try_commit_offset(struct script_client *c, int coordinator, struct bytes group_id,
+                              const struct script_reader *r)
+{
+    struct offset_commit_request_partition partition = {
+        .partition_index = r->partition, .committed_offset = r->next, .committed_leader_epoch = -1};
+    struct offset_commit_request_topic topic = {.name = bytes_of(r->topic),
+                                                .topic_id = script_topic_id(c, r->topic),
+                                                .partitions = {&partition, 1}};
+    struct offset_commit_request rq;
+    struct offset_commit_response rs;
+
+    offset_commit_request_init(&rq);
+    rq.group_id = group_id;
+    rq.topics = (struct offset_commit_request_topics){&topic, 1};
+    return script_try(c, coordinator, API_OFFSET_COMMIT, &rq, &rs) &&
+           rs.topics.at[0].partitions.at[0].error_code == KAFKA_NONE;
 }
 
 /* ---- share groups ---- */

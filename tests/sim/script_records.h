@@ -1,4 +1,4 @@
-/* tests/sim/script_records.h: a script writes and reads single records, and takes part in share groups.
+/* tests/sim/script_records.h: a script writes and reads single records, commits offsets, and takes part in share groups.
  *
  * Every function makes one attempt, unless it says otherwise. NETWORK_EXCEPTION means that there was no answer.
  */
@@ -47,6 +47,13 @@ enum kafka_error script_try_fetch_committed(struct script_client *c, int broker,
                                             struct script_reader *r, int64_t *stable);
 /* Reads from the leader up to the high watermark, with retries. The seed fails if that is not possible. */
 void script_read_all(struct script_client *c, struct script_reader *r);
+
+/* Sets `next` to the group's committed offset, or to 0 if it has none. Returns false after any error. */
+bool script_try_load_offset(struct script_client *c, int coordinator, struct bytes group_id,
+                            struct script_reader *r);
+/* Commits `next` without a leader epoch, for a group without members. Returns false after any error. */
+bool script_try_commit_offset(struct script_client *c, int coordinator, struct bytes group_id,
+                              const struct script_reader *r);
 
 /* A new member subscribes to the topic, and sends no further heartbeat. Tries each broker once. */
 enum kafka_error script_try_join(struct script_client *c, int broker_count, const char *group,

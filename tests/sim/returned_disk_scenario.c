@@ -1,0 +1,204 @@
+/* tests/sim/returned_disk_scenario.c: the node of some sole replicas changes its disk several times, to an empty one or to one that it
+ * has used before. Nodes lose power while the cluster learns of the change, and the next change may come before it has.
+ *
+ * CHECKED  A partition has every record that was acknowledged on the current disk, and none from another disk.
+ *          A group that commits no leader epochs has read every record below its committed offset.
+ *          A leader epoch never decreases. A restart on the same disk moves no group back.
+ */
+#include "tests/sim/script_records.h"
+
+#define TOPIC "sole"
+#define GROUP BYTES("readers")
+
+enum {
+    BROKERS = 3,
+    PARTITIONS = 2,
+    DISKS = 3,
+    CHANGES = 6,
+    WRITES_MAX = 4, /* at a time, to each partition */
+    RECORDS_MAX = 512,
+    TRIES = 300,
+    RETRY_US = 100 * 1000,
+    INTERRUPT_US_MAX = 1500 * 1000,
+    SETTLED_US = 60 * 1000 * 1000,
+};
+
+struct model {
+    struct cluster_stage stage;
+    struct script_client *client;
+    int broker; /* the one with the sole replicas */
+    /* A record's value is its index here. */
+    struct sent_record {
+        int disk;
+        int32_t partition;
+        int64_t offset; /* -1: not acknowledged */
+        bool is_read;   /* by the group */
+    } records[RECORDS_MAX];
+    int record_count;
+    int32_t epochs[PARTITIONS];
+};
+
+static uint64_t below(struct model *m, uint64_t limit)
+{
+    return sim_random_below(m->stage.random, limit);
+}
+
+static int current_disk(const struct model *m)
+{
+    return m->stage.brokers[m->broker].disks;
+}
+
+static void try_writes(struct model *m)
+{
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        for (uint64_t n = below(m, WRITES_MAX + 1); n > 0; n--) {
+            ASSERT(m->record_count < RECORDS_MAX);
+            const struct batch_builder_record record = {
+                .value = arena_format(m->stage.run->arena, "%d", m->record_count)};
+            const struct script_ack ack = script_try_produce(m->client, TOPIC, p, &record, 1);
+
+            m->records[m->record_count++] = (struct sent_record){
+                current_disk(m), p, ack.error == KAFKA_NONE ? ack.offset : -1, false};
+        }
+    }
+}
+
+/* Loads the group's offset into `r`, or commits it. */
+static void ask_coordinator(struct model *m, struct script_reader *r, bool commits)
+{
+    for (int i = 0; i < TRIES; i++) {
+        const int coordinator = script_try_coordinator(m->client, i % BROKERS, GROUP);
+
+        if (commits ? script_try_commit_offset(m->client, coordinator, GROUP, r)
+                    : script_try_load_offset(m->client, coordinator, GROUP, r)) {
+            return;
+        }
+        script_sleep(m->client, RETRY_US);
+    }
+    SCENARIO_CHECK(false, "the group's offset in partition %d is unavailable", r->partition);
+}
+
+static int64_t committed_offset(struct model *m, int32_t partition)
+{
+    struct script_reader r = {.topic = TOPIC, .partition = partition};
+
+    ask_coordinator(m, &r, false);
+    return r.next;
+}
+
+struct pass {
+    struct model *model;
+    int64_t committed;
+    bool consumes;
+    int acknowledged; /* how many such records the log has */
+};
+
+static void take(void *context, const struct script_record *got)
+{
+    struct pass *pass = context;
+    int64_t index;
+
+    ASSERT(bytes_to_i64(got->value, &index) == OK);
+    struct sent_record *r = &pass->model->records[index];
+
+    SCENARIO_CHECK(r->disk == current_disk(pass->model), "a record of disk %d is served", r->disk);
+    SCENARIO_CHECK(r->offset < 0 || r->offset == got->offset, "a record has changed its offset");
+    SCENARIO_CHECK(r->is_read || got->offset >= pass->committed,
+                   "the group at offset %" PRId64 " skips offset %" PRId64, pass->committed,
+                   got->offset);
+    r->is_read |= pass->consumes;
+    pass->acknowledged += r->offset >= 0;
+}
+
+/* The group does not always consume, so that its offset can miss several changes. */
+static void check_partition(struct model *m, int32_t partition)
+{
+    struct pass pass = {m, committed_offset(m, partition), below(m, 3) != 0, 0};
+    struct script_reader r = {TOPIC, partition, take, &pass, 0, 0, 0};
+
+    script_read_all(m->client, &r);
+    for (int i = 0; i < m->record_count; i++) {
+        const struct sent_record *sent = &m->records[i];
+
+        pass.acknowledged -=
+            sent->disk == current_disk(m) && sent->partition == partition && sent->offset >= 0;
+    }
+    SCENARIO_CHECK(pass.acknowledged == 0, "%d acknowledged records are lost", -pass.acknowledged);
+    SCENARIO_CHECK(pass.committed <= r.next, "the group is at offset %" PRId64 ", beyond the end",
+                   pass.committed);
+    if (pass.consumes) {
+        ask_coordinator(m, &r, true);
+    }
+    const int32_t epoch =
+        script_replica(m->client, m->broker, TOPIC, partition)->replica.role.epoch;
+
+    SCENARIO_CHECK(epoch >= m->epochs[partition], "the leader epoch went from %d to %d",
+                   m->epochs[partition], epoch);
+    m->epochs[partition] = epoch;
+}
+
+static void settle(struct model *m)
+{
+    SCENARIO_CHECK(cluster_stage_wait(&m->stage, cluster_stage_is_settled, SETTLED_US),
+                   "the node does not join with disk %d", current_disk(m));
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        (void)script_leader(m->client, TOPIC, p);
+    }
+}
+
+static void write_and_check(struct model *m)
+{
+    settle(m);
+    try_writes(m);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        check_partition(m, p);
+    }
+}
+
+static void change_disk(struct model *m)
+{
+    struct cluster_broker *b = &m->stage.brokers[m->broker];
+
+    sim_node_power_off(b->machine);
+    cluster_stage_down(&m->stage, m->broker);
+    b->disks = (b->disks + 1 + (int)below(m, DISKS - 1)) % DISKS;
+    sim_note(m->stage.run->sim, "broker %d gets disk %d", m->broker, b->disks);
+    (void)sim_node_restart(b->machine);
+    (void)cluster_stage_up(&m->stage, m->broker);
+    for (uint64_t n = below(m, 3); n > 0; n--) {
+        sim_run_for(m->stage.run->sim, below(m, INTERRUPT_US_MAX));
+        try_writes(m);
+        cluster_stage_power_cut(&m->stage, below(m, 2) == 0 ? m->broker : (int)below(m, BROKERS));
+    }
+}
+
+static void check_restart(struct model *m)
+{
+    const int64_t before = committed_offset(m, 0);
+
+    cluster_stage_power_cut(&m->stage, m->broker);
+    settle(m);
+    SCENARIO_CHECK(committed_offset(m, 0) == before, "a restart has moved the group");
+}
+
+SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {"offsets.topic.num.partitions", "2", NULL};
+    struct model *m = ARENA_NEW(run->arena, struct model);
+
+    *m = (struct model){.stage = {.run = run, .count = BROKERS, .settings = settings}};
+    m->client = script_client_begin(&m->stage);
+    m->broker = (int)below(m, BROKERS);
+    script_create(m->client, &(struct script_topic){TOPIC, PARTITIONS, {m->broker}, 1, {NULL}});
+    write_and_check(m);
+    for (int i = 0; i < CHANGES; i++) {
+        change_disk(m);
+        if (i == CHANGES - 1 || below(m, 4) != 0) {
+            write_and_check(m);
+        }
+    }
+    check_restart(m);
+    write_and_check(m);
+    cluster_stage_check(&m->stage);
+    script_client_end(m->client);
+}
