@@ -12,8 +12,6 @@
 #include "protocol/first_offsets.h"
 #include "schema/apis.h"
 
-#include <stdlib.h>
-
 enum { RETRY_US = 100 * US_PER_MS };
 
 /* Even a missing right fails the step, because no offset can be copied after a promotion. */
@@ -42,7 +40,7 @@ static bool is_coordinator_error(enum kafka_error error)
                KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* the coordinator's image lacks a new mirror */
 }
 
-static bool means_active(enum kafka_error error)
+bool group_sync_means_active(enum kafka_error error)
 {
     return error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP ||
            error == KAFKA_REBALANCE_IN_PROGRESS || error == KAFKA_STALE_MEMBER_EPOCH;
@@ -56,7 +54,7 @@ void group_sync_end_locally(struct group_sync *g, enum kafka_error error)
         task_sleep(&g->step.task, RETRY_US, g->send);
         return;
     }
-    if (means_active(error)) {
+    if (group_sync_means_active(error)) {
         step_note(context, "Group %.*s has members on this cluster, so its offsets are not copied.",
                   SOURCE_TEXT(g->group->id));
     } else if (error == KAFKA_OFFSET_OUT_OF_RANGE) {
@@ -73,8 +71,8 @@ void group_sync_end_locally(struct group_sync *g, enum kafka_error error)
     group_sync_end(&g->step.task);
 }
 
-/* Returns the more important of two errors for one group. POLICY_VIOLATION only says that a topic was promoted meanwhile. */
-static enum kafka_error worse(enum kafka_error a, enum kafka_error b)
+/* POLICY_VIOLATION only says that a topic was promoted meanwhile. */
+enum kafka_error group_sync_worse(enum kafka_error a, enum kafka_error b)
 {
     bool is_harmless =
         a == KAFKA_NONE || a == KAFKA_POLICY_VIOLATION ||
@@ -182,8 +180,7 @@ static void plan_commit(struct group_sync *g)
     }
 }
 
-static task_step commit, committed, compared, describe_locally, described_locally, altered,
-    describe_deleted, delete_offsets;
+static task_step commit, committed, compared;
 
 static void store_checked(struct task *t)
 {
@@ -218,9 +215,9 @@ static void store_checked(struct task *t)
                   SOURCE_TEXT(g->group->id));
         g->send = group_sync_end;
     } else if (g->group->is_gone) {
-        g->send = g->group->is_share ? describe_deleted : delete_offsets;
+        g->send = group_sync_delete;
     } else {
-        g->send = g->group->is_share ? describe_locally : commit;
+        g->send = g->group->is_share ? group_sync_store_shares : commit;
     }
     task_sleep(&g->step.task, 0, has_offsets || g->group->is_gone ? g->send : group_sync_end);
 }
@@ -309,10 +306,10 @@ static void committed(struct task *t)
 
     for (int32_t i = 0; i < g->committed.topics.len; i++) {
         for (int32_t k = 0; k < g->committed.topics.at[i].partitions.len; k++) {
-            error = worse(error, g->committed.topics.at[i].partitions.at[k].error_code);
+            error = group_sync_worse(error, g->committed.topics.at[i].partitions.at[k].error_code);
         }
     }
-    if (context_of(t)->is_final && means_active(error)) {
+    if (context_of(t)->is_final && group_sync_means_active(error)) {
         compare(g);
     } else {
         group_sync_end_locally(g, error);
@@ -350,309 +347,4 @@ static void compared(struct task *t)
             SOURCE_TEXT(g->group->id));
     }
     group_sync_end_locally(g, KAFKA_NON_EMPTY_GROUP);
-}
-
-/* ---- share groups: setting a start offset discards all later state, so only offsets that differ are set ---- */
-
-/* Fills g->alter with all offsets of g->commit. */
-static void plan_shares(struct group_sync *g)
-{
-    struct arena *arena = g->step.task.arena;
-
-    alter_share_group_offsets_request_init(&g->alter);
-    g->alter.group_id = g->group->id;
-    g->alter.weir_copied = true;
-    g->alter.topics = alter_share_group_offsets_request_topics_new(arena, g->commit.topics.len);
-    for (int32_t i = 0; i < g->alter.topics.len; i++) {
-        const struct offset_commit_request_topic *from = &g->commit.topics.at[i];
-        struct alter_share_group_offsets_request_topic *to = &g->alter.topics.at[i];
-
-        to->topic_name = from->name;
-        to->partitions =
-            alter_share_group_offsets_request_partitions_new(arena, from->partitions.len);
-        for (int32_t k = 0; k < to->partitions.len; k++) {
-            to->partitions.at[k].partition_index = from->partitions.at[k].partition_index;
-            to->partitions.at[k].start_offset = from->partitions.at[k].committed_offset;
-        }
-    }
-}
-
-void group_sync_plan_describe(struct group_sync *g)
-{
-    describe_share_group_offsets_request_init(&g->describe);
-    g->describe.weir_records_max = 0; /* makes the response include Weir's fields */
-    g->described_group = (struct describe_share_group_offsets_request_group){
-        .group_id = g->group->id, .topics.len = -1};
-    g->describe.groups =
-        (struct describe_share_group_offsets_request_groups){&g->described_group, 1};
-}
-
-static void describe_locally(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-
-    plan_shares(g);
-    group_sync_plan_describe(g);
-    struct describe_share_group_offsets_request_topics *topics = &g->described_group.topics;
-    *topics = describe_share_group_offsets_request_topics_new(t->arena, g->alter.topics.len);
-    for (int32_t i = 0; i < topics->len; i++) {
-        const struct alter_share_group_offsets_request_topic *from = &g->alter.topics.at[i];
-
-        topics->at[i].topic_name = from->topic_name;
-        topics->at[i].partitions = int32_array_new(t->arena, from->partitions.len);
-        for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
-            topics->at[i].partitions.at[k] = from->partitions.at[k].partition_index;
-        }
-    }
-    group_sync_ask_coordinator(g,
-                               (struct task_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                                                  .in = &g->describe,
-                                                  .out = &g->local},
-                               described_locally);
-}
-
-/* Returns the link's last write if the local start offset still comes from the link, and otherwise NULL. */
-static const struct group_position *
-own_position(const struct group_sync *g, struct uuid topic_id,
-             const struct describe_share_group_offsets_response_partition *local)
-{
-    const struct group_position *p =
-        group_positions_find(g->group->written, topic_id, local->partition_index);
-
-    return p != NULL &&
-                   (local->start_offset == p->own_before || local->start_offset == p->own_after)
-               ? p
-               : NULL;
-}
-
-/* Removes the partitions that are neither behind here nor reset on the source. `local` answers a request for exactly the partitions of `to`. */
-static enum kafka_error
-keep_changed(struct group_sync *g, struct alter_share_group_offsets_request_topic *to,
-             const struct describe_share_group_offsets_response_topic *local, bool *is_ahead)
-{
-    enum kafka_error error = KAFKA_NONE;
-    int32_t kept = 0;
-
-    for (int32_t i = 0; i < MIN(to->partitions.len, local->partitions.len); i++) {
-        const struct describe_share_group_offsets_response_partition *p = &local->partitions.at[i];
-        const struct group_position *own = own_position(g, local->topic_id, p);
-        struct group_position *read =
-            group_positions_find(g->group->read, local->topic_id, p->partition_index);
-
-        error = worse(error, p->error_code);
-        if (p->error_code != KAFKA_NONE || read == NULL) {
-            continue;
-        }
-        /* A new task knows of no write, and relies on what the partition has stored. */
-        const bool is_own = own != NULL || p->weir_unused;
-        /* A lower offset alone is no reset, because an earlier round may have stored the end. */
-        const bool is_reset =
-            read->offset < p->start_offset && (read->offset + read->finished < p->start_offset ||
-                                               (own != NULL && read->reported < own->reported));
-
-        *is_ahead |= is_reset && !is_own;
-        read->is_stored = p->start_offset >= 0;
-        read->own_before = is_own ? p->start_offset : -1;
-        read->own_after = to->partitions.at[i].start_offset;
-        if (p->start_offset < read->own_after || (is_reset && is_own)) {
-            to->partitions.at[kept++] = to->partitions.at[i];
-        }
-    }
-    to->partitions.len = kept;
-    return error;
-}
-
-/* A partition that is not compared in this round keeps what was known about it. */
-static void inherit_positions(const struct source_group *group)
-{
-    for (int32_t i = 0; i < group->read.len; i++) {
-        struct group_position *p = &group->read.at[i];
-        const struct group_position *old =
-            group_positions_find(group->written, p->topic_id, p->partition);
-
-        p->is_stored = old != NULL && old->is_stored;
-        p->own_before = old != NULL ? old->own_before : -1;
-        p->own_after = old != NULL ? old->own_after : p->offset;
-    }
-}
-
-static void described_locally(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-    const struct describe_share_group_offsets_response_group *local = g->local.groups.at;
-    enum kafka_error error =
-        g->local.groups.len == 1 ? local->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
-    struct alter_share_group_offsets_request_topics *topics = &g->alter.topics;
-    bool is_ahead = false;
-
-    inherit_positions(g->group);
-    if (error == KAFKA_NONE) {
-        int32_t count = MIN(topics->len, local->topics.len);
-
-        topics->len = 0;
-        for (int32_t i = 0; i < count; i++) {
-            topics->at[topics->len] = topics->at[i];
-            error = worse(
-                error, keep_changed(g, &topics->at[topics->len], &local->topics.at[i], &is_ahead));
-            topics->len += topics->at[topics->len].partitions.len > 0;
-        }
-    }
-    g->group->written = g->group->read;
-    if ((error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND) || topics->len == 0) {
-        group_sync_end_locally(g,
-                               error == KAFKA_NONE && is_ahead ? KAFKA_OFFSET_OUT_OF_RANGE : error);
-        return;
-    }
-    group_sync_ask_coordinator(g,
-                               (struct task_call){.api = API_ALTER_SHARE_GROUP_OFFSETS,
-                                                  .in = &g->alter,
-                                                  .out = &g->altered},
-                               altered);
-}
-
-static void confirm_written(const struct group_sync *g,
-                            const struct alter_share_group_offsets_request_topic *sent)
-{
-    const struct link_topic *topic = step_find_topic(g->step.context, sent->topic_name);
-
-    for (int32_t i = 0; topic != NULL && i < sent->partitions.len; i++) {
-        struct group_position *p = group_positions_find(g->group->written, topic->local->id,
-                                                        sent->partitions.at[i].partition_index);
-
-        if (p != NULL) {
-            p->own_before = p->own_after = sent->partitions.at[i].start_offset;
-            p->is_stored = true;
-        }
-    }
-}
-
-static void altered(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-    enum kafka_error error = g->altered.error_code;
-
-    for (int32_t i = 0; i < g->altered.responses.len; i++) {
-        for (int32_t k = 0; k < g->altered.responses.at[i].partitions.len; k++) {
-            error = worse(error, g->altered.responses.at[i].partitions.at[k].error_code);
-        }
-    }
-    for (int32_t i = 0; error == KAFKA_NONE && i < g->alter.topics.len; i++) {
-        confirm_written(g, &g->alter.topics.at[i]);
-    }
-    group_sync_end_locally(g, error);
-}
-
-/* ---- groups that the source has deleted ---- */
-
-static void end_deletion(struct group_sync *g, enum kafka_error error)
-{
-    if (error == KAFKA_NONE || error == KAFKA_GROUP_ID_NOT_FOUND || means_active(error)) {
-        g->group->was_copied = false;
-    } else if (kafka_error_info(error)->retriable) {
-        group_sync_end_locally(g, error);
-        return;
-    } else {
-        step_note(g->step.context,
-                  "Group %.*s was deleted on the source, but the link cannot delete it here: %s",
-                  SOURCE_TEXT(g->group->id), kafka_error_info(error)->text);
-    }
-    group_sync_end(&g->step.task);
-}
-
-static void deleted(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-
-    end_deletion(g, g->deleted.results.len == 1 ? g->deleted.results.at->error_code
-                                                : KAFKA_UNKNOWN_SERVER_ERROR);
-}
-
-/* Returns NON_EMPTY_GROUP if the group has a position that is not the link's. */
-static enum kafka_error
-check_unused(const struct group_sync *g,
-             const struct describe_share_group_offsets_response_topic *topic, bool *has_copy)
-{
-    for (int32_t i = 0; i < topic->partitions.len; i++) {
-        const struct describe_share_group_offsets_response_partition *p = &topic->partitions.at[i];
-        const bool is_own = p->weir_unused || own_position(g, topic->topic_id, p) != NULL;
-
-        if (p->error_code != KAFKA_NONE) {
-            return p->error_code;
-        }
-        *has_copy |= is_own;
-        if ((p->start_offset >= 0 && !is_own) ||
-            step_find_mirror(g->step.context, topic->topic_name) == NULL) {
-            return KAFKA_NON_EMPTY_GROUP;
-        }
-    }
-    return KAFKA_NONE;
-}
-
-static void deleted_described(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-    const struct describe_share_group_offsets_response_group *local = g->local.groups.at;
-    const struct delete_groups_request in = {.groups_names = {&g->group->id, 1},
-                                             .weir_copied = true};
-    enum kafka_error error =
-        g->local.groups.len == 1 ? local->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
-    bool has_copy = false;
-
-    for (int32_t i = 0; error == KAFKA_NONE && i < local->topics.len; i++) {
-        error = check_unused(g, &local->topics.at[i], &has_copy);
-    }
-    if (error != KAFKA_NONE || !has_copy) {
-        end_deletion(g, error);
-    } else {
-        group_sync_ask_coordinator(
-            g, (struct task_call){.api = API_DELETE_GROUPS, .in = &in, .out = &g->deleted},
-            deleted);
-    }
-}
-
-static void describe_deleted(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-
-    group_sync_plan_describe(g);
-    group_sync_ask_coordinator(g,
-                               (struct task_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                                                  .in = &g->describe,
-                                                  .out = &g->local},
-                               deleted_described);
-}
-
-static void offsets_deleted(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-
-    end_deletion(g, g->imported.results.len == 1 ? g->imported.results.at->error_code
-                                                 : KAFKA_UNKNOWN_SERVER_ERROR);
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    return uuid_compare(*(const struct uuid *)a, *(const struct uuid *)b);
-}
-
-/* Importing a group without offsets makes its coordinator delete those that a link has written. */
-static void delete_offsets(struct task *t)
-{
-    struct group_sync *g = group_sync_of(t);
-    const struct step_context *context = context_of(t);
-    struct import_groups_request_group group = {.group_id = g->group->id, .share_epoch = -1};
-    struct import_groups_request in = {
-        .taken_ms = g->reading->read_ms, .follows = true, .groups = {&group, 1}};
-
-    arena_reset(t->arena);
-    in.scope = uuid_array_new(t->arena, context->topic_count);
-    for (int32_t i = 0; i < in.scope.len; i++) {
-        in.scope.at[i] = context->topics[i].local->id;
-    }
-    if (in.scope.len > 0) {
-        qsort(in.scope.at, (size_t)in.scope.len, sizeof(*in.scope.at), compare_ids);
-    }
-    group_sync_ask_coordinator(
-        g, (struct task_call){.api = API_IMPORT_GROUPS, .in = &in, .out = &g->imported},
-        offsets_deleted);
 }

@@ -87,7 +87,7 @@ void group_sync_store(struct group_sync *g);
 /* Stores only what needs no output: a reset, and the mirror's first offset if the group has no valid one. */
 void group_sync_store_interim(struct group_sync *g);
 
-/* ---- shared by read_group.c, uncommitted_group.c, finished_jobs.c, local_group.c and sync_group.c ---- */
+/* ---- shared by the files that implement these functions ---- */
 
 static inline struct group_sync *group_sync_of(struct task *t)
 {
@@ -114,6 +114,16 @@ void group_sync_check_stopped(struct group_sync *g);
 void group_sync_ask_coordinator(struct group_sync *g, struct task_call how, task_step *next);
 /* Repeats g->send, or reports the coordinator's error and ends. */
 void group_sync_end_locally(struct group_sync *g, enum kafka_error error);
+/* Values for g->send. The first stores g->commit as a share group's start offsets, and the second deletes a group that is gone. */
+task_step group_sync_store_shares, group_sync_delete;
+/* Returns true if the coordinator's error means that the group has members. */
+bool group_sync_means_active(enum kafka_error error);
+/* Returns the more important of two errors for one group. */
+enum kafka_error group_sync_worse(enum kafka_error a, enum kafka_error b);
+/* Returns the link's last write if the local start offset still comes from the link, and otherwise NULL. */
+const struct group_position *
+group_sync_own_position(const struct group_sync *g, struct uuid topic_id,
+                        const struct describe_share_group_offsets_response_partition *local);
 /* Makes g->describe ask for all topics of the group. */
 void group_sync_plan_describe(struct group_sync *g);
 /* Returns NULL if the position's topic is no longer the mirror that it was read for. */
