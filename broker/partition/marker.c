@@ -4,6 +4,7 @@
  */
 #include "broker/partition/marker.h"
 
+#include "base/log.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/transaction_observer.h"
@@ -34,6 +35,13 @@ static bool is_late(const struct partition *p, struct marker *m)
            m->end.producer_epoch <= producers_epoch(plog_producers(p->log), m->end.producer_id);
 }
 
+/* See RECOVERY in the header. The producer must be loaded. */
+static bool may_commit_aborted(const struct partition *p, const struct marker *m)
+{
+    return partition_may_have_lost_marker(p, m->end.producer_id) &&
+           producers_epoch(plog_producers(p->log), m->end.producer_id) < m->abort_free_epoch;
+}
+
 static enum kafka_error refusal(const struct partition *p, struct marker *m)
 {
     const struct producers *producers = plog_producers(p->log);
@@ -47,7 +55,9 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     if (plog_load_producer(p->log, m->end.producer_id) != OK) {
         return KAFKA_NOT_ENOUGH_REPLICAS; /* the coordinator retries */
     }
-    if (!m->end.commit && observers_hold_abort(p)) {
+    m->written = m->end;
+    m->written.commit = m->end.commit && !may_commit_aborted(p, m);
+    if (!m->written.commit && observers_hold_abort(p)) {
         return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     if (producers_check_end(producers, &m->end) == PRODUCER_FENCED) {
@@ -68,9 +78,9 @@ static enum err append(struct partition *p, struct marker *m)
     struct plog_appended at;
     struct buf batch;
 
-    m->end.timestamp_ms = p->core->wall_ms;
+    m->written.timestamp_ms = p->core->wall_ms;
     buf_init(&batch, MARKER_BYTES_MAX);
-    enum err e = batch_end_transaction_build(&batch, &m->end);
+    enum err e = batch_end_transaction_build(&batch, &m->written);
     if (e == OK) {
         e = replica_append(&p->replica, buf_view(&batch), &at);
     }
@@ -114,6 +124,13 @@ static void at_owner(struct partition_op *op, struct partition *p)
         finish(m, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return;
     }
+    if (m->written.commit != m->end.commit) {
+        log_warn(
+            "aborting a transaction instead of committing it, because an unclean election may have "
+            "lost its abort marker",
+            "topic=%.*s partition=%d producer_id=%" PRId64, BYTES_ARG(p->topic), op->partition,
+            m->end.producer_id);
+    }
     list_add_last(&p->markers_waiting, &m->link);
 }
 
@@ -136,7 +153,7 @@ void markers_advance(struct partition *p, enum err e)
         }
         list_remove(&p->markers_waiting, &m->link);
         if (p->machine != NULL) {
-            machine_transaction_ended(p->machine, &m->end);
+            machine_transaction_ended(p->machine, &m->written);
         }
         finish(m, KAFKA_NONE);
     }

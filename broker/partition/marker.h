@@ -5,6 +5,8 @@
  * LATE     A marker that came over the network may be older than the transaction that is now open in the same producer epoch. So it
  *          carries the producer_fence that its sender last saw (`only_at`). A marker that bumps the epoch cannot be late, because
  *          the next transaction would already have brought that epoch.
+ * RECOVERY A forced recovery may have lost the marker of the transaction that is open here, so a commit marker may belong to a later
+ *          one. An abort marker is written instead if the open transaction can be one that its producer has aborted.
  * ERRORS   INVALID_PRODUCER_EPOCH: the partition has a newer producer epoch. TRANSACTION_COORDINATOR_FENCED: a newer coordinator has
  *          written here. CONCURRENT_TRANSACTIONS: the fence does not match, and `stand` is set to the current one.
  *          NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR: retry.
@@ -27,6 +29,8 @@ struct marker {
      * already open in the new epoch, it is the producer's next one, which began after this marker was committed. In that case nothing
      * is written, the result is KAFKA_NONE, and next_is_open is set. */
     bool bumped;
+    /* No transaction of this producer epoch or a later one was aborted. 0 if the sender does not know of any abort. */
+    int32_t abort_free_epoch;
 
     enum kafka_error error;
     /* Set together with the error INVALID_PRODUCER_EPOCH if the producer has no open transaction here, so that no marker is needed. */
@@ -36,6 +40,7 @@ struct marker {
     /* Private to marker.c. */
     struct list_link link; /* in partition->markers_waiting */
     int64_t offset;
+    struct batch_end_transaction written; /* `end`, or the abort that replaces it */
 };
 
 void marker_submit(struct core *from, struct marker *m);

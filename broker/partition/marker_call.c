@@ -6,11 +6,11 @@
  *          the current one for the second request.
  * FORMAT   Sizes are in bytes, numbers big-endian. Bytes after the last field come from a newer version and are ignored.
  *
- *              request:  1 commit, 8 producer id, 2 producer epoch, 4 coordinator epoch, 12 fence, 1 bumped
+ *              request:  1 commit, 8 producer id, 2 producer epoch, 4 coordinator epoch, 12 fence, 1 bumped, 4 abort_free_epoch
  *              response: 2 error, 12 fence, 1 next_is_open
  *              fence:    4 leader epoch, 8 offset of the producer's last marker
  *
- *          Nodes of feature level 0 neither send nor read the last byte of either.
+ *          Nodes of feature level 0 neither send nor read the two flags, and versions before 0.3.0 lack abort_free_epoch.
  * CORES    The calling core on the sender, and the partition's core on the leader.
  */
 #include "broker/partition/marker_call.h"
@@ -19,7 +19,7 @@
 #include "broker/core/node.h"
 #include "protocol/wire.h"
 
-enum { REQUEST_BYTES = 28, RESPONSE_BYTES = 15, RESPONSE_US = 10 * 1000 * 1000 };
+enum { REQUEST_BYTES = 32, RESPONSE_BYTES = 15, RESPONSE_US = 10 * 1000 * 1000 };
 
 static void put_fence(struct wire_writer *w, struct producer_fence s)
 {
@@ -84,6 +84,7 @@ static void send_request(struct marker_call *m)
     wire_put_i32(&w, end->coordinator_epoch);
     put_fence(&w, m->marker.stand);
     wire_put_u8(&w, m->marker.bumped ? 1 : 0);
+    wire_put_i32(&w, m->marker.abort_free_epoch);
     ASSERT(w.at == w.end);
     m->call = (struct peer_call){.done = answered};
     peers_call(m->core, &m->call,
@@ -163,6 +164,7 @@ static bool read_request(const struct peer_message *from, struct marker *out)
     out->end.coordinator_epoch = wire_i32(&r);
     out->stand = take_fence(&r);
     out->bumped = take_flag(&r);
+    out->abort_free_epoch = r.at < r.end ? wire_i32(&r) : 0;
     return r.err == OK && out->end.producer_id >= 0 && out->end.producer_epoch >= 0;
 }
 

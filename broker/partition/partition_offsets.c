@@ -39,9 +39,7 @@ struct producer_fence partition_producer_fence(const struct partition *p, int64_
     };
 }
 
-/* True if the producer's open transaction began before a forced recovery or a restore, which may have lost its abort marker. The next
- * transaction would then join it, and commit the aborted records. A producer that is refused aborts, which ends both. */
-static bool may_have_lost_marker(const struct partition *p, int64_t producer_id)
+bool partition_may_have_lost_marker(const struct partition *p, int64_t producer_id)
 {
     const int64_t begun_at = p->replica.role.epoch < FORCED_TERM_GAP
                                  ? -1
@@ -61,7 +59,8 @@ enum kafka_error partition_check_stand(const struct partition *p, int64_t produc
     if (was.leader_epoch != p->replica.role.epoch) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
-    if (may_have_lost_marker(p, producer_id)) {
+    /* The next transaction would join the open one. A producer that is refused aborts, which ends both. */
+    if (partition_may_have_lost_marker(p, producer_id)) {
         return KAFKA_INVALID_TXN_STATE;
     }
     return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||

@@ -25,6 +25,7 @@ from transaction_client import (
     described,
     refused,
     repeat,
+    stable_end,
 )
 
 
@@ -213,6 +214,25 @@ def a_lost_abort_marker_commits_nothing(version):
         assert committed(client, "t", 0, 3) == [b"first", b"second"]
 
 
+def a_later_commit_marker_ends_an_old_transaction(version, first_commits):
+    """The coordinator restarts in between, so it must have stored the abort."""
+    with sole_replicas([1]) as (cluster, _):
+        client = AnyNode(cluster)
+        producer = (Producer if version == 1 else NewProducer)(client, "writer", 600000)
+        producer.send("t", 0, b"first")
+        serve_from(cluster, "empty", "probe")
+        end(producer, first_commits)
+        producer.sequence = {}
+        producer.send("t", 0, b"lost")
+        for member in cluster.members[1:]:
+            kill([member])
+            await_health(cluster)
+        serve_from(cluster, "data", "returned")
+        end(producer, True)
+        assert stable_end(client, "t", 0) == 5
+        assert committed(client, "t", 0, 3) == ([b"first"] if first_commits else [])
+
+
 def a_returning_disk_keeps_its_records_until_it_is_registered():
     with sole_replicas([1]) as (cluster, node):
         serve_from(cluster, "empty", "probe")
@@ -237,5 +257,7 @@ tests.test(a_group_moves_up_to_the_start_of_a_returned_log)
 tests.test(a_returned_log_is_compacted)
 for version in 1, 2:
     tests.test(a_lost_abort_marker_commits_nothing, version)
+    for first_commits in False, True:
+        tests.test(a_later_commit_marker_ends_an_old_transaction, version, first_commits)
 tests.test(a_lost_abort_marker_commits_no_offset)
 tests.end()

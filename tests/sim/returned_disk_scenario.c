@@ -3,12 +3,17 @@
  *
  * CHECKED  A partition has every record that was acknowledged on the current disk, and none from another disk.
  *          A group that commits no leader epochs has read every record below its committed offset.
+ *          A read_committed consumer gets no record of an aborted transaction, although its marker may be on another disk.
  *          A leader epoch never decreases. A restart on the same disk moves no group back.
  */
+#include "schema/end_txn.h"
+#include "schema/find_coordinator.h"
+#include "schema/init_producer_id.h"
 #include "tests/sim/script_records.h"
 
-#define TOPIC "sole"
-#define GROUP BYTES("readers")
+#define TOPIC  "sole"
+#define GROUP  BYTES("readers")
+#define ORDERS "orders" /* the topic of the transactions */
 
 enum {
     BROKERS = 3,
@@ -17,6 +22,7 @@ enum {
     CHANGES = 6,
     WRITES_MAX = 4, /* at a time, to each partition */
     RECORDS_MAX = 512,
+    TRANSACTION_TIMEOUT_MS = 600 * 1000,
     TRIES = 300,
     RETRY_US = 100 * 1000,
     INTERRUPT_US_MAX = 1500 * 1000,
@@ -36,6 +42,10 @@ struct model {
     } records[RECORDS_MAX];
     int record_count;
     int32_t epochs[PARTITIONS];
+    /* A record's value is its producer epoch, which each transaction raises. */
+    struct script_producer producer;
+    bool must_abort;
+    bool is_committed[RECORDS_MAX];
 };
 
 static uint64_t below(struct model *m, uint64_t limit)
@@ -137,6 +147,101 @@ static void check_partition(struct model *m, int32_t partition)
     m->epochs[partition] = epoch;
 }
 
+/* ---- transactions ---- */
+
+static int transaction_coordinator(struct model *m, int broker)
+{
+    const struct find_coordinator_request rq = {
+        .key_type = 1, .coordinator_keys = {&m->producer.transactional_id, 1}};
+    struct find_coordinator_response rs;
+
+    return script_try(m->client, broker, API_FIND_COORDINATOR, &rq, &rs)
+               ? rs.coordinators.at[0].node_id
+               : -1;
+}
+
+static bool try_init_producer(struct model *m, int coordinator)
+{
+    struct init_producer_id_request rq;
+    struct init_producer_id_response rs;
+
+    init_producer_id_request_init(&rq);
+    rq.transactional_id = m->producer.transactional_id;
+    rq.transaction_timeout_ms = TRANSACTION_TIMEOUT_MS;
+    if (!script_try(m->client, coordinator, API_INIT_PRODUCER_ID, &rq, &rs)) {
+        return false;
+    }
+    m->producer.id = rs.producer_id;
+    m->producer.epoch = rs.producer_epoch;
+    return rs.error_code == KAFKA_NONE;
+}
+
+static bool try_end_transaction(struct model *m, int coordinator)
+{
+    const struct end_txn_request rq = {.transactional_id = m->producer.transactional_id,
+                                       .producer_id = m->producer.id,
+                                       .producer_epoch = m->producer.epoch,
+                                       .committed = m->is_committed[m->producer.epoch]};
+    struct end_txn_response rs;
+
+    if (!script_try(m->client, coordinator, API_END_TXN, &rq, &rs) || rs.error_code != KAFKA_NONE) {
+        return false;
+    }
+    m->producer.epoch = rs.producer_epoch;
+    m->producer.sequence = 0;
+    m->must_abort = false;
+    return true;
+}
+
+static void repeat(struct model *m, bool (*attempt)(struct model *m, int coordinator))
+{
+    for (int i = 0; !attempt(m, transaction_coordinator(m, i % BROKERS)); i++) {
+        SCENARIO_CHECK(i < TRIES, "the transaction coordinator refuses the producer");
+        script_sleep(m->client, RETRY_US);
+    }
+}
+
+/* Ends the open transaction, and usually begins another one, which stays open until the disk has changed. */
+static void transact(struct model *m)
+{
+    struct script_producer *as = &m->producer;
+
+    if (as->sequence > 0) {
+        m->is_committed[as->epoch] = !m->must_abort && below(m, 2) == 0;
+        repeat(m, try_end_transaction);
+    }
+    if (below(m, 4) != 0) {
+        const struct batch_builder_record record = {
+            .value = arena_format(m->stage.run->arena, "%d", as->epoch)};
+
+        m->must_abort = script_try_produce_as(m->client, as, &record, 1).error != KAFKA_NONE;
+        as->sequence++;
+    }
+}
+
+static void take_committed(void *model, const struct script_record *got)
+{
+    int64_t epoch;
+
+    ASSERT(bytes_to_i64(got->value, &epoch) == OK);
+    SCENARIO_CHECK(((struct model *)model)->is_committed[epoch],
+                   "offset %" PRId64 " is visible, but was not committed", got->offset);
+}
+
+static void check_transactions(struct model *m)
+{
+    struct script_reader r = {.topic = ORDERS, .take = take_committed, .context = m};
+    int64_t stable = INT64_MAX;
+
+    for (int i = 0; r.next < stable; i++) {
+        SCENARIO_CHECK(i < TRIES, "committed records cannot be read");
+        script_sleep(m->client, RETRY_US);
+        (void)script_try_fetch_committed(m->client, m->broker, &r, &stable);
+    }
+}
+
+/* ---- changes of disk ---- */
+
 static void settle(struct model *m)
 {
     SCENARIO_CHECK(cluster_stage_wait(&m->stage, cluster_stage_is_settled, SETTLED_US),
@@ -153,6 +258,8 @@ static void write_and_check(struct model *m)
     for (int32_t p = 0; p < PARTITIONS; p++) {
         check_partition(m, p);
     }
+    transact(m);
+    check_transactions(m);
 }
 
 static void change_disk(struct model *m)
@@ -183,13 +290,17 @@ static void check_restart(struct model *m)
 
 SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
 {
-    static const char *const settings[] = {"offsets.topic.num.partitions", "2", NULL};
+    static const char *const settings[] = {"offsets.topic.num.partitions", "2",
+                                           "transaction.state.log.num.partitions", "1", NULL};
     struct model *m = ARENA_NEW(run->arena, struct model);
 
     *m = (struct model){.stage = {.run = run, .count = BROKERS, .settings = settings}};
     m->client = script_client_begin(&m->stage);
     m->broker = (int)below(m, BROKERS);
     script_create(m->client, &(struct script_topic){TOPIC, PARTITIONS, {m->broker}, 1, {NULL}});
+    script_create(m->client, &(struct script_topic){ORDERS, 1, {m->broker}, 1, {NULL}});
+    m->producer = (struct script_producer){.transactional_id = BYTES("writer"), .topic = ORDERS};
+    repeat(m, try_init_producer);
     write_and_check(m);
     for (int i = 0; i < CHANGES; i++) {
         change_disk(m);

@@ -281,6 +281,7 @@ static void explain(const struct recovery *r)
             "Each survivor becomes the leader and keeps its records before offset END.\n"
             "Records that only the unavailable replicas have are lost, even if they were\n"
             "acknowledged. The other replicas delete their logs and copy the survivor's.\n"
+            "A transaction that is open in a survivor may be aborted there, even if it committed.\n"
             "Consumer groups that have read past END are moved back; stop their consumers first.\n"
             "Stop SQS workers too: below feature level 6, old receipts can delete new messages.\n"
             "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");

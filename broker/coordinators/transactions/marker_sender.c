@@ -167,7 +167,8 @@ static void fill(struct marker_sender *w, const struct txn_marking *m)
                                             .coordinator_epoch = w->order.coordinator_epoch,
                                             .producer_id = m->producer_id,
                                             .producer_epoch = m->producer_epoch},
-                                    .bumped = m->bumped},
+                                    .bumped = m->bumped,
+                                    .abort_free_epoch = m->abort_free_epoch},
                          .done = marker_done},
                 .all = w,
                 .topic = m->topics[i].name};

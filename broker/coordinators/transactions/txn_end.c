@@ -50,6 +50,7 @@ void txn_abort(struct txns *t, struct txn *one, bool may_recover)
 
     ASSERT(v.transaction_status == TXN_ONGOING);
     one->last_epoch = may_recover ? v.producer_epoch : TXN_NO_EPOCH;
+    one->abort_free_epoch = v.producer_epoch + 1;
     v.client_transaction_version = may_recover ? TXN_BUMPS_EPOCH : 0; /* see is_retry() */
     bump(&v);
     v.transaction_status = TXN_PREPARE_ABORT;
@@ -81,6 +82,7 @@ void txn_changed(struct txns *t, struct txn *one)
                                  .commit = v->transaction_status == TXN_PREPARE_COMMIT,
                                  .bumped = v->client_transaction_version >= TXN_BUMPS_EPOCH &&
                                            v->producer_epoch < TXN_EPOCH_MAX,
+                                 .abort_free_epoch = one->abort_free_epoch,
                                  .topics = one->topics,
                                  .topic_count = one->topic_count};
         list_add_last(&t->decided, &one->decided);
@@ -179,6 +181,7 @@ static void prepare(struct txns *t, struct txn *one, const struct ending *e)
     struct transaction_log_value v = txn_value(t, one);
 
     one->last_epoch = e->bumps ? v.producer_epoch : TXN_NO_EPOCH;
+    one->abort_free_epoch = e->commit ? one->abort_free_epoch : v.producer_epoch + 1;
     if (e->bumps) {
         v.next_producer_id = v.producer_epoch >= TXN_EPOCH_LAST ? e->fresh_id : -1;
         bump(&v);

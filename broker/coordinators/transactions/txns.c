@@ -11,11 +11,19 @@
 
 /* Delay before expiry continues if its tombstones did not fit into one batch. */
 enum { EXPIRE_AGAIN_MS = 10 };
-enum { KIND_TRANSACTION = 0, KIND_BYTES = 2, VALUE_VERSION = 1, VALUE_VERSION_MAX = 1 };
+enum {
+    KIND_TRANSACTION = 0,
+    KIND_BYTES = 2,
+    VALUE_VERSION = 1,
+    VALUE_VERSION_MAX = 1,
+    HEADERS_MAX = 3
+};
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
  * InitProducerId after a failover would be fenced. */
 #define LAST_EPOCH_HEADER BYTES("weir.last.epoch")
+/* Likewise for txn.abort_free_epoch, unless that is 0. */
+#define ABORT_FREE_HEADER BYTES("weir.abort.free.epoch")
 
 /* ---- open transactions ---- */
 
@@ -186,6 +194,8 @@ static enum err apply(struct txns *t, struct bytes id, const struct transaction_
     mem_counted_free(one->topics);
     one->topics = topics;
     one->topic_count = topics == NULL ? 0 : value->transaction_partitions.len;
+    one->abort_free_epoch =
+        value->producer_id == one->value.producer_id ? one->abort_free_epoch : 0;
     one->value = *value;
     one->marked = one->covered = one->commit_deferred = false;
     one->value.unknown_tags = NULL;
@@ -226,10 +236,8 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
                          const struct transaction_log_value *value)
 {
     struct arena *a = &t->base.scratch;
-    bool renewed = one != NULL && one->last_epoch != TXN_NO_EPOCH;
-    struct record_header headers[] = {
-        coordinator_stamp_header(&t->base, txns_stamp_ms(t)),
-        {LAST_EPOCH_HEADER, renewed ? arena_format(a, "%d", one->last_epoch) : BYTES_NULL}};
+    struct record_header headers[HEADERS_MAX] = {
+        coordinator_stamp_header(&t->base, txns_stamp_ms(t))};
     struct batch_builder_record record = {
         .timestamp_ms = txns_wall_ms(t),
         .key = coordinator_encode(a, &transaction_log_key_message, KIND_TRANSACTION, 0,
@@ -238,9 +246,17 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
                                : coordinator_encode(a, &transaction_log_value_message,
                                                     VALUE_VERSION, VALUE_VERSION, value),
         .headers = headers,
-        .header_count = renewed ? 2 : 1,
+        .header_count = 1,
     };
 
+    if (one != NULL && one->last_epoch != TXN_NO_EPOCH) {
+        headers[record.header_count++] =
+            (struct record_header){LAST_EPOCH_HEADER, arena_format(a, "%d", one->last_epoch)};
+    }
+    if (one != NULL && one->abort_free_epoch > 0) {
+        headers[record.header_count++] =
+            (struct record_header){ABORT_FREE_HEADER, arena_format(a, "%d", one->abort_free_epoch)};
+    }
     return coordinator_write(&t->base, one == NULL ? NULL : &one->subject, &record);
 }
 
@@ -277,15 +293,16 @@ static int16_t number_of(struct bytes b)
     return (int16_t)wire_load_u16(b.at);
 }
 
-static int16_t last_epoch_of(struct bytes headers)
+/* Returns TXN_NO_EPOCH if the header is missing, or not a number from 0 to `max`. */
+static int32_t header_epoch(struct bytes headers, struct bytes key, int32_t max)
 {
     struct record_header h;
     int64_t epoch;
 
     while (record_header_next(&headers, &h)) {
-        if (bytes_equal(h.key, LAST_EPOCH_HEADER) && bytes_to_i64(h.value, &epoch) == OK &&
-            epoch >= 0 && epoch <= TXN_EPOCH_MAX) {
-            return (int16_t)epoch;
+        if (bytes_equal(h.key, key) && bytes_to_i64(h.value, &epoch) == OK && epoch >= 0 &&
+            epoch <= max) {
+            return (int32_t)epoch;
         }
     }
     return TXN_NO_EPOCH;
@@ -327,7 +344,8 @@ static enum err load_record(struct txns *t, const struct record *r)
         value.producer_epoch = TXN_EPOCH_MAX; /* older versions let the last epoch overflow */
     }
     TRY(apply(t, key.transactional_id, &value, &one));
-    one->last_epoch = last_epoch_of(r->headers);
+    one->last_epoch = (int16_t)header_epoch(r->headers, LAST_EPOCH_HEADER, TXN_EPOCH_MAX);
+    one->abort_free_epoch = MAX(header_epoch(r->headers, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1), 0);
     one->idle_stamp_ms =
         coordinator_record_stamp(&t->base, r->headers, value.transaction_last_update_timestamp_ms);
     return OK;

@@ -31,7 +31,8 @@ struct txn_marking {
     /* Set if the markers carry a bumped producer epoch. If a partition has an open transaction in that epoch, the producer has begun
      * its next transaction there, so the partition already has this marker. */
     bool bumped;
-    bool next_is_open; /* set by the host if a partition has the next transaction open */
+    bool next_is_open;        /* set by the host if a partition has the next transaction open */
+    int32_t abort_free_epoch; /* no transaction of this producer epoch or a later one was aborted */
     const struct txn_topic *topics;
     int32_t topic_count;
     void *context; /* for the host's use; initially NULL */

@@ -42,6 +42,8 @@ struct txn {
      * timeout. While the producer may not know the new epoch, it can recover with this one. The value is TXN_NO_EPOCH if no producer
      * may recover. */
     int16_t last_epoch;
+    /* No transaction of this producer epoch or a later one was aborted (see RECOVERY in broker/partition/marker.h). */
+    int32_t abort_free_epoch;
     int64_t idle_stamp_ms; /* time of the last change, by the expiry clock */
     struct coordinator_timer
         timeout; /* times out an Ongoing transaction, or ends the TXN_LINGER_MS wait while `marked` */
