@@ -149,6 +149,7 @@ def an_offline_disk_is_shown(a, b, c):
                     page.inspect("disks-" + path.replace("/", "-"))
         restart(node, a, c)
         assert "keep the disk" in weir(node.at, "disk", "remove", "1", b, expect=REFUSED)[1]
+        until(lambda: "are on offline disks" in attempt(node.at, "cluster", "health").stdout)
 
 
 def a_disk_is_drained_and_removed(a, b, c):

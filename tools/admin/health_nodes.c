@@ -130,6 +130,7 @@ static void check_disk(struct findings *f, const struct cluster_node *n)
 /* The kind of partition, which determines the advice for corruption. */
 enum kind { ANY_KIND, REPLICATED, ONLY_QUEUE_STATE, ONLY_INTERNAL, ONLY_COPY };
 
+#define MISSING      "missing"
 #define INCONSISTENT "inconsistent"
 
 /* The finding for each value of weir_fault in a DescribeLogDirs response. */
@@ -161,7 +162,7 @@ static const struct fault {
      "keeps partitions offline because its disk has no room to replay their journal",
      "delete a topic, free other space or inodes, or enlarge the disk; they then come online by "
      "themselves"},
-    {"missing", ANY_KIND, "has replicas in a log directory that is offline or not in log.dirs",
+    {MISSING, ANY_KIND, "has replicas in a log directory that is offline or not in log.dirs",
      "they are rebuilt if their partition has a leader; otherwise bring the disk back and restart "
      "the node"},
     {"full", ANY_KIND, "cannot write because its disk is full",
@@ -209,6 +210,9 @@ static void report_fault(struct findings *f, const struct cluster_nodes *n, int3
     }
     if (found.count > 0 && strcmp(fault->name, INCONSISTENT) == 0) {
         cluster_node_find(n, node)->with_inconsistent = dir;
+    }
+    if (found.count > 0 && strcmp(fault->name, MISSING) == 0) {
+        cluster_node_find(n, node)->misses_replicas = true;
     }
     health_problem_report(
         f, &found,

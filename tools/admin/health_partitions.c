@@ -175,7 +175,7 @@ static int32_t replicas_on_offline_disks(const struct cluster_nodes *n,
     for (int32_t i = 0; i < p->offline_replicas.len; i++) {
         const struct cluster_node *node = cluster_node_find(n, p->offline_replicas.at[i]);
 
-        count += node != NULL && disks_offline_count(&node->disks) > 0;
+        count += node != NULL && (node->misses_replicas || disks_offline_count(&node->disks) > 0);
     }
     return count;
 }

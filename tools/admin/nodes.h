@@ -34,6 +34,8 @@ struct cluster_node {
     int64_t last_fetch_ms;   /* when the node last fetched the metadata log; -1 if unknown */
     /* The node's replicas if health_check_nodes() has found an inconsistent replica there, otherwise NULL. */
     const struct describe_log_dirs_response_result *with_inconsistent;
+    /* Set by health_check_nodes() if replicas are on a disk that the node lacks, which `disks` may not list. */
+    bool misses_replicas;
 };
 
 struct cluster_nodes {
