@@ -127,9 +127,10 @@ static int failed(const char *what, enum err e)
     return e == ERR_USAGE || e == ERR_EXISTS ? BROKER_EXIT_USAGE : BROKER_EXIT_FAILED;
 }
 
-static int not_started(enum err e)
+/* A requested stop that interrupts a startup is no failure. */
+static int ended_early(const char *what, enum err e)
 {
-    return e == ERR_CLOSED && env_linux_stop_asked() ? BROKER_EXIT_OK : failed("start failed", e);
+    return e == ERR_CLOSED && env_linux_stop_asked() ? BROKER_EXIT_OK : failed(what, e);
 }
 
 /* A clean shutdown needs the disk with the metadata. If that hangs, the process exits as after a crash. */
@@ -203,7 +204,7 @@ static int run(const struct node_options *options, struct node **n, const char *
     env_linux_notify("READY=1");
     enum err e = serve(options, n);
     if (e != OK) {
-        return not_started(e);
+        return ended_early("the node cannot continue", e);
     }
     uint64_t asked_us = env_now_us(env);
     env_linux_notify("STOPPING=1");
@@ -233,7 +234,7 @@ static int live(const struct node_options *options, const char *hint, uint64_t b
     }
     e = env_linux_on_stop(options->env, options->owner);
     e = e == OK ? start(options, &n) : e;
-    int code = e == OK ? run(options, &n, hint, began_us) : not_started(e);
+    int code = e == OK ? run(options, &n, hint, began_us) : ended_early("start failed", e);
     if (!node_free_unless_hung(n)) {
         env_linux_exit_now(code);
     }
@@ -303,7 +304,7 @@ static int run_in(struct env *env, const struct broker_options *o)
         voters_name_others(bootstrap_config.voters.at, bootstrap_config.voters.count,
                            (int32_t)config_i64(o->config, CONFIG_NODE_ID));
     e = e == OK ? env_poller_new(env, &options.owner) : e;
-    int code = e == OK ? live(&options, o->hint, began_us) : not_started(e);
+    int code = e == OK ? live(&options, o->hint, began_us) : ended_early("start failed", e);
     if (options.owner != NULL) {
         env_poller_free(env, options.owner);
     }

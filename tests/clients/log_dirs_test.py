@@ -161,6 +161,7 @@ def only_a_new_node_follows_metadata_log_dir(node):
     assert placed(node, "t") == {"a": list(range(PARTITIONS))} and offline(node, "t") == []
     os.rename(f"{node.data}/metadata", f"{node.data}/away")
     assert node.end(None) != 0 and "the disk with the metadata has failed" in Path(node.data, "log").read_text()
+    assert "start failed" not in Path(node.data, "log").read_text()
 
 
 def a_real_disk_fails_and_comes_back():
