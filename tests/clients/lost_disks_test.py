@@ -13,7 +13,7 @@ from pathlib import Path
 import releases
 from ask import Client, Refused, patiently
 from batch import batch
-from cli import attempt, retry
+from cli import Running, attempt, command, retry
 from cluster import (
     Cluster,
     create,
@@ -65,6 +65,28 @@ def a_single_node_gives_up_a_lost_disk(node):
     restart(node, "a", "data", "b")
     assert ends(node) == [1 if p == on_a[0] else 0 if p in lost else 3 for p in range(PARTITIONS)]
     assert run(CLI, "-b", node.at, "consume", "t", "-g", "readers", "-e") != b""
+
+
+def a_consumer_that_starts_without_a_disk_notices_later_losses(node):
+    def give_up_and_append(count):
+        run(CLI, "-b", node.at, "partition", "recover", "t", "--force", "--yes")
+        with Client(node.at) as client:
+            patiently(client.produce, "t", on_a[0], batch(count))
+
+    on_a = grown(node)
+    kept = 3 * (PARTITIONS - len(on_a))
+    node.set(f"cordoned.log.dirs={node.data}/data")
+    restart(node, "data", "b")
+    with Running(command(node.at, "consume", "t", "--timeout", "120")) as consumer:
+        until(lambda: len(consumer.lines()) == kept)
+        give_up_and_append(3)
+        until(lambda: len(consumer.lines()) == kept + 3)
+        consumer.process.send_signal(signal.SIGSTOP)
+        node.set("cordoned.log.dirs=")
+        restart(node, "data")
+        give_up_and_append(5)
+        consumer.process.send_signal(signal.SIGCONT)
+        until(lambda: len(consumer.lines()) == kept + 8, "all records after the second loss")
 
 
 def a_single_node_keeps_its_files_without_metadata(node):
@@ -393,7 +415,8 @@ def main():
         tests.test(the_last_release_gets_directories_by_a_restart)
     else:
         tests.skip("a node of the last release", "WEIR_OLD is not set")
-    for test in (a_single_node_gives_up_a_lost_disk, a_single_node_keeps_its_files_without_metadata, copies_are_restored_and_forked):
+    for test in (a_single_node_gives_up_a_lost_disk, a_consumer_that_starts_without_a_disk_notices_later_losses,
+                 a_single_node_keeps_its_files_without_metadata, copies_are_restored_and_forked):
         with Node("node.id=1") as node:
             tests.test(test, node)
     tests.test(the_object_store_keeps_what_an_offline_disk_had)

@@ -95,6 +95,8 @@ int consume_count_records(struct consume *k, const struct consume_source *s,
 
 /* ---- consume_offline.c ---- */
 
+/* Sets the leader and both epochs of a partition that has no position yet. */
+void consume_set_leader(struct consumer_partition *p, const struct metadata_response_topic *topic);
 /* Starts reading each waiting partition whose last known leader responds. It does not retry. */
 int consume_start_waiting(struct consume *k, struct consume_source *s);
 /* Called every second. Retries the waiting partitions with their current leaders, and warns once if some keep waiting. */

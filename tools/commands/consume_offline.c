@@ -8,6 +8,14 @@
 
 enum { REPORT_AFTER_US = 3000000 }; /* longer than a normal leader election */
 
+void consume_set_leader(struct consumer_partition *p, const struct metadata_response_topic *topic)
+{
+    p->leader = cluster_leader(topic, p->index);
+    p->checks_epoch = p->index >= 0 && p->index < topic->partitions.len &&
+                      topic->partitions.at[p->index].partition_index == p->index;
+    p->epoch = p->leader_epoch = p->checks_epoch ? topic->partitions.at[p->index].leader_epoch : -1;
+}
+
 /* One query for each waiting partition, in k->scratch. NULL if out of memory. */
 static struct cluster_offset *queries_of(struct consume *k, const struct consume_source *s)
 {
@@ -79,7 +87,7 @@ static int retry_source(struct consume *k, struct consume_source *s)
     }
     for (int32_t i = 0; i < s->count; i++) {
         if (s->waits[i]) {
-            s->partitions[i].leader = cluster_leader(&m.topics.at[0], s->partitions[i].index);
+            consume_set_leader(&s->partitions[i], &m.topics.at[0]);
         }
     }
     return consume_start_waiting(k, s);

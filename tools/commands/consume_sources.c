@@ -286,18 +286,9 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
         return cli_no_memory(k->cli);
     }
     for (int32_t i = 0; i < s->count; i++) {
-        s->partitions[i] =
-            (struct consumer_partition){.index = partitions.at[i],
-                                        .leader = cluster_leader(topic, partitions.at[i]),
-                                        .at = committed[i],
-                                        .to = committed[i]};
-        if (partitions.at[i] >= 0 && partitions.at[i] < topic->partitions.len &&
-            topic->partitions.at[partitions.at[i]].partition_index == partitions.at[i]) {
-            struct consumer_partition *p = &s->partitions[i];
-
-            p->epoch = p->leader_epoch = topic->partitions.at[p->index].leader_epoch;
-            p->checks_epoch = true;
-        }
+        s->partitions[i] = (struct consumer_partition){
+            .index = partitions.at[i], .at = committed[i], .to = committed[i]};
+        consume_set_leader(&s->partitions[i], topic);
         s->committed[i] = committed[i];
         s->waits[i] = true;
     }
