@@ -9,7 +9,16 @@ from pathlib import Path
 from ask import Client, patiently
 from batch import batch
 from cluster import Cluster
-from log_dirs_test import PARTITIONS, directories, grown, offline, refusal, restart, use
+from log_dirs_test import (
+    PARTITIONS,
+    directories,
+    grown,
+    offline,
+    placed,
+    refusal,
+    restart,
+    use,
+)
 from lost_disks_test import ends
 from metrics import numbers
 from node import CLI, WAIT_S, WEIR, Node, Tests, free_port, run, until
@@ -69,6 +78,20 @@ def records_in_the_journal_are_saved(node):
         assert [(one.stdout.count("latest"), "replay" in one.stderr) for one in dump()] == [(1, False)] * len(on_a)
     node.start()
     assert ends(node) == [3 + (p in on_a) for p in range(PARTITIONS)]
+
+
+def records_of_a_replaced_metadata_disk_are_saved(node):
+    grown(node)
+    restart(node, "data", "a", "b")
+    home, partitions = Path(node.data, "data"), placed(node, "t")["data"]
+    for partition in partitions:
+        run(CLI, "-b", node.at, "produce", "t", "-p", str(partition), "latest")
+    run(WEIR, "log", "replay", str(home), "--force", expect=1)
+    node.kill9()
+    segments = list(home.glob("topics/t/*/*.log"))
+    assert b"weir log replay" in subprocess.run([CLI, "log", "dump", segments[0]], capture_output=True, timeout=WAIT_S, check=False).stderr
+    run(WEIR, "log", "replay", str(home), "--force")
+    assert [run(CLI, "log", "dump", "--records", str(path)).count(b"latest") for path in segments] == [1] * len(partitions)
 
 
 def scrub_passes(node):
@@ -150,7 +173,8 @@ def new_disks_are_confirmed_one_by_one_and_once(level, last):
 def main():
     tests = Tests()
     for test in (a_copy_refuses_the_originals_directories, nesting_is_found_under_any_name, records_in_the_journal_are_saved,
-                 scrubbing_continues_without_a_disk, a_hang_in_the_middle_of_startup_ends_the_process):
+                 records_of_a_replaced_metadata_disk_are_saved, scrubbing_continues_without_a_disk,
+                 a_hang_in_the_middle_of_startup_ends_the_process):
         with Node("node.id=1") as node:
             tests.test(test, node)
     for level, last in ((7, "new"), (8, "new"), (8, "unmounted")):

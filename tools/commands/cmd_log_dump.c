@@ -264,7 +264,9 @@ static void warn_of_journal(struct cli *c, const char *path)
     struct buf names;
 
     (void)snprintf(other, sizeof(other), "%.*s../../..", len, path);
-    if (copied_directory_role(c->env, other) != DIRECTORY_ROLE_FURTHER) {
+    const enum directory_role role = copied_directory_role(c->env, other);
+
+    if (role != DIRECTORY_ROLE_FURTHER && role != DIRECTORY_ROLE_HOME) {
         return;
     }
     (void)snprintf(other, sizeof(other), "%.*s../../../journal", len, path);

@@ -1,6 +1,6 @@
 /* tools/commands/cmd_log_replay.c: `weir log replay` completes the segments of a directory whose node cannot start.
  *
- * A directory with metadata is refused: its node must see the journals to know that it has crashed.
+ * A directory with metadata needs --force: its node must see the journals to know that it has crashed.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -15,9 +15,11 @@ int command_log_replay(struct cli *c)
     if (role == DIRECTORY_ROLE_NONE) {
         return cli_fail(c, CLI_NOT_FOUND, "%s is not a log directory: %s", path, err_reason());
     }
-    if (role != DIRECTORY_ROLE_FURTHER) {
+    if (role != DIRECTORY_ROLE_FURTHER && !cli_has(c, CLI_OPT_FORCE)) {
         return cli_fail(c, CLI_REFUSED,
-                        "%s has the node's metadata: start and stop the node instead", path);
+                        "%s has the node's metadata: start and stop the node instead. If no node "
+                        "will ever start from this directory again, add --force",
+                        path);
     }
     const enum err e = salvage_directory(c->env, path);
 
