@@ -414,9 +414,9 @@ bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t p
 }
 
 enum kafka_error machine_check_fence(const struct machine *m, int64_t producer_id,
-                                     struct producer_fence was)
+                                     int16_t producer_epoch, struct producer_fence was)
 {
-    return partition_check_stand(m->partition, producer_id, was);
+    return partition_check_stand(m->partition, producer_id, producer_epoch, was);
 }
 
 uint64_t machine_markers_applied(const struct machine *m)

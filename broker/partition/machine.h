@@ -62,7 +62,7 @@ bool machine_has_room(const struct machine *m, size_t bytes);
 bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t producer_epoch);
 /* Calls partition_check_stand() on the machine's partition. */
 enum kafka_error machine_check_fence(const struct machine *m, int64_t producer_id,
-                                     struct producer_fence was);
+                                     int16_t producer_epoch, struct producer_fence was);
 /* Call if the state no longer matches the log. It is destroyed and reloaded in the next event loop iteration. */
 void machine_reload(struct machine *m);
 struct core *machine_core(const struct machine *m);

@@ -179,12 +179,46 @@ def end(producer, commit):
     until(lambda: described(producer.client, producer.name)["transaction_state"].startswith("Complete"))
 
 
+def move_to_node_1(client, topic):
+    moves = [{"name": topic, "partitions": [{"partition_index": 0, "replicas": [1]}]}]
+    until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
+    await_health(client.cluster)
+
+
+def a_transaction_that_its_coordinator_has_lost_is_never_committed(version):
+    cluster = Cluster()
+    node = cluster.members[0]
+    for member in cluster.members:
+        member.set("transaction.state.log.num.partitions=1")
+        member.set("transaction.state.log.replication.factor=1")
+    use(node, "a")
+    node.set(f"metadata.log.dir={node.data}/data")
+    with cluster:
+        create(cluster, "copied")
+        client, kind = AnyNode(cluster), Producer if version == 1 else NewProducer
+        producer = kind(client, "writer", 600000)
+        move_to_node_1(client, "__transaction_state")
+        copy_disk(node)
+        await_health(cluster)
+        producer.send("copied", 0, b"undecided")
+        switch_disks(node, "data")
+        until(lambda: "Stop transactional" in attempt(cluster.at, "partition", "recover", "--force", "--dry-run").stderr)
+        node.stop()
+        node.set(f"metadata.log.dir={node.data}/new")
+        replace_home(node, "older")
+        await_health(cluster)
+        producer = kind(client, "writer", 600000)
+        assert refused(producer.send, "copied", 0, b"refused") == "INVALID_TXN_STATE"
+        end(producer, False)
+        producer.send("copied", 0, b"next")
+        end(producer, True)
+        assert committed(client, "copied", 0) == [b"next"]
+
+
 def a_lost_abort_marker_commits_no_offset():
     with sole_replicas([1], "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as (cluster, _):
         client = AnyNode(cluster)
-        moves = [{"name": "__consumer_offsets", "partitions": [{"partition_index": 0, "replicas": [1]}]}]
-        until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
-        await_health(cluster)
+        move_to_node_1(client, "__consumer_offsets")
         producer = NewProducer(client, "writer", 600000)
         repeat(producer.commit_offset, "exact", "t", 0, 1)
         serve_from(cluster, "empty", "probe")
@@ -257,6 +291,7 @@ tests.test(a_group_moves_up_to_the_start_of_a_returned_log)
 tests.test(a_returned_log_is_compacted)
 for version in 1, 2:
     tests.test(a_lost_abort_marker_commits_nothing, version)
+    tests.test(a_transaction_that_its_coordinator_has_lost_is_never_committed, version)
     for first_commits in False, True:
         tests.test(a_later_commit_marker_ends_an_old_transaction, version, first_commits)
 tests.test(a_lost_abort_marker_commits_no_offset)

@@ -270,6 +270,22 @@ static int print(const struct recovery *r)
     return cli_table_end(t);
 }
 
+static void explain_transactions(const struct recovery *r)
+{
+    for (int32_t i = 0; i < r->count; i++) {
+        if (r->rows[i].status == PLANNED &&
+            bytes_equal(r->rows[i].topic, BYTES("__transaction_state"))) {
+            (void)fprintf(
+                stderr,
+                "The lost records of __transaction_state can include commits and aborts, so a\n"
+                "transaction that is open now may end with the wrong result. Stop transactional\n"
+                "producers first. Before you start them again, abort the transactions that\n"
+                "'weir txn list --hanging 1s' shows.\n");
+            return;
+        }
+    }
+}
+
 static void explain(const struct recovery *r)
 {
     if (r->count == 0) {
@@ -286,6 +302,7 @@ static void explain(const struct recovery *r)
             "Stop SQS workers too: below feature level 6, old receipts can delete new messages.\n"
             "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");
     }
+    explain_transactions(r);
     if (r->count > r->planned + r->stuck) {
         (void)fprintf(stderr,
                       "If a partition stays 'electing' after a quorum rebuild during an upgrade,\n"
