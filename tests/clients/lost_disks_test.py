@@ -116,10 +116,10 @@ def copies_are_restored_and_forked(node):
     copy("data")
     copy("b")
     run(CLI, "log", "verify", f"{node.data}/copy")
-    for command in ("cluster restore", "cluster fork drill", "raft recover"):
-        run(CLI, *command.split(), "--data", f"{node.data}/copy/a", "--yes", expect=1)
-    for command in ("cluster restore", "cluster fork drill"):
-        run(CLI, *command.split(), *(f"--data={node.data}/copy/{name}" for name in ("data", "a", "b")), "--yes")
+    for words in ("cluster restore", "cluster fork drill", "raft recover"):
+        run(CLI, *words.split(), "--data", f"{node.data}/copy/a", "--yes", expect=1)
+    for words in ("cluster restore", "cluster fork drill"):
+        run(CLI, *words.split(), *(f"--data={node.data}/copy/{name}" for name in ("data", "a", "b")), "--yes")
         restart(node, "copy/a", "copy/data", "copy/b")
         assert offline(node, "t") == [] and offline(node, "later") == on_a != []
         node.stop()
