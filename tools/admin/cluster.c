@@ -7,10 +7,13 @@
 #include "tools/admin/cluster.h"
 
 #include "base/sort.h"
+#include "tools/admin/configs.h"
 
 #include <stdlib.h>
 
-enum { CREATE_LOOKS_MAX = 4, TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
+/* Requests for a topic that is being created. The first ones take 0.3 s, and all take 5 s. */
+enum { CREATE_QUICK_LOOKS = 4, CREATE_LOOKS_MAX = 12 };
+enum { TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
 
 /* ---- topics ---- */
 
@@ -85,6 +88,20 @@ int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
     return CLI_OK;
 }
 
+/* Returns false also if the setting cannot be read. */
+static bool creates_no_topics(struct cli *c, const struct metadata_response *m)
+{
+    if (m->brokers.len == 0) {
+        return false;
+    }
+    const struct configs_target broker =
+        configs_of_broker(c, CONFIGS_BROKER, m->brokers.at[0].node_id);
+    struct describe_configs_response_config setting;
+
+    return configs_find(c, &broker, BYTES("auto.create.topics.enable"), &setting) == OK &&
+           bytes_equal_ignoring_case(setting.value, BYTES("false"));
+}
+
 int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
                          struct metadata_response_topic *out)
 {
@@ -95,12 +112,13 @@ int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
         m.topics.at[0].error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         return cluster_topic(c, arena, name, out);
     }
-    /* A broker may say for a moment that the topic it is making is unknown. */
+    /* A topic is reported as unknown until its creation is durable, which takes long on a busy disk. */
     client_create_topics(c->client, true);
     for (struct client_retry retry = {0}; retry.count < CREATE_LOOKS_MAX;) {
         e = client_metadata(c->client, arena, &name, 1, &m);
         if (e != OK || m.topics.len != 1 ||
             m.topics.at[0].error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+            (retry.count == CREATE_QUICK_LOOKS && creates_no_topics(c, &m)) ||
             !client_retry(c->client, &retry)) {
             break;
         }
