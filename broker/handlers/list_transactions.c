@@ -33,6 +33,7 @@ struct listing {
     struct list_transactions_response *out;
     struct found *found;
     int32_t count;
+    bool hides_ids;
     int64_t now_ms;
     unsigned states;                 /* one bit per requested state */
     struct int64_array producer_ids; /* sorted in ascending order */
@@ -42,9 +43,7 @@ static bool passes(const struct listing *l, const struct txn_listing *one)
 {
     const struct int64_array *ids = &l->producer_ids;
 
-    return caller_allowed(&l->rq->caller, l->rq->image, ACL_DESCRIBE, ACL_TRANSACTIONAL_ID,
-                          one->transactional_id) &&
-           (l->states >> one->state & 1) != 0 &&
+    return (l->states >> one->state & 1) != 0 &&
            (ids->len <= 0 || bsearch(&one->producer_id, ids->at, (size_t)ids->len, sizeof(*ids->at),
                                      sort_compare_i64) != NULL) &&
            (l->in->duration_filter < 0 || l->now_ms - one->start_ms > l->in->duration_filter);
@@ -55,6 +54,11 @@ static void each(void *context, const struct txn_listing *one)
     struct listing *l = context;
     struct arena *a = l->rq->arena;
 
+    if (!caller_allowed(&l->rq->caller, l->rq->image, ACL_DESCRIBE, ACL_TRANSACTIONAL_ID,
+                        one->transactional_id)) {
+        l->hides_ids = true;
+        return;
+    }
     struct found *f = passes(l, one) ? ARENA_NEW(a, struct found) : NULL;
 
     if (f == NULL) {
@@ -132,6 +136,8 @@ static void done(struct core_collect *collect)
     if (l->out->error_code != KAFKA_NONE) {
         l->out->transaction_states.len = l->out->unknown_state_filters.len = 0;
     }
+    l->out->weir_hides_ids = l->hides_ids && (access_whole_cluster(l->rq, ACL_ALTER) ||
+                                              access_whole_cluster(l->rq, ACL_CLUSTER_ACTION));
     memory_account_close(&l->loan);
     request_release(l->rq);
 }

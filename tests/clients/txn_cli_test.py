@@ -7,6 +7,7 @@ import signal
 import subprocess
 import time
 
+from acl_cluster import CLUSTER, AclCluster, acl
 from ask import Client, accept, patiently
 from batch import batch, record
 from cli import NOT_FOUND, OK, PARTLY, REFUSED, USAGE, command, weir
@@ -123,6 +124,33 @@ def one_that_its_coordinator_forgot_hangs_until_somebody_ends_it(node):
         assert rows(node, "txn", "list") == []
 
 
+def all_hanging_transactions_are_aborted_and_no_other(node):
+    abort = "txn", "abort", "--hanging"
+    with Client(node.at) as client:
+        lost = forgotten(client)
+        live = Producer(client, "live", LONG_MS)
+        live.send("pay", 0, b"runs")
+        weir(node.at, *abort, "long", expect=USAGE)
+        assert out(node, *abort, "0s", "--dry-run").startswith(f"producer {lost.id}: Forgotten")
+        assert [r["producer_id"] for r in rows(node, *abort, "0s", "--yes")] == [lost.id]
+        assert rows(node, *abort, "0s", "--yes") == []
+        live.end(True)
+        until(lambda: stable_end(client, "pay", 0) == client.end_of("pay", 0))
+
+
+def a_transaction_that_the_user_cannot_see_is_not_aborted():
+    with AclCluster([]) as cluster:
+        at = cluster.members[0].open
+        cluster.create("pay")
+        cluster.add(acl("ANONYMOUS", "Alter Cluster", CLUSTER), acl("ANONYMOUS", "Read Topic", "pay"))
+        producer = Producer(cluster.admin, "hidden", LONG_MS)
+        producer.send("pay", 0, b"runs")
+        assert "look Forgotten" in weir(at, "txn", "list")[1]
+        for which in ("--producer", str(producer.id)), ("--hanging", "0s"):
+            assert "may be running" in weir(at, "txn", "abort", *which, "--yes", expect=REFUSED)[1]
+        assert stable_end(cluster.admin, "pay", 0) == 0
+
+
 def kafkas_tool(node, *arguments):
     """Rows below the head, as lists of words."""
     done = subprocess.run([KAFKA, "run", "transactions", "--bootstrap-server", node.at, *arguments], capture_output=True, text=True,
@@ -223,7 +251,8 @@ def main():
     tests = Tests()
     with Node() as node:
         for function in (nothing_is_there_at_first, an_open_transaction_is_shown_with_what_waits_for_it, an_operator_aborts_one,
-                         names_do_not_break_out, one_that_its_coordinator_forgot_hangs_until_somebody_ends_it):
+                         names_do_not_break_out, one_that_its_coordinator_forgot_hangs_until_somebody_ends_it,
+                         all_hanging_transactions_are_aborted_and_no_other):
             tests.test(function, node)
         if absent := missing("java", "mvn"):
             tests.skip("kafkas tool finds and ends it", f"{absent} is missing")
@@ -231,6 +260,7 @@ def main():
             tests.test(kafkas_tool_finds_and_ends_it, node)
     with Cluster() as cluster:
         tests.test(all_nodes_are_asked_and_one_may_go, cluster)
+    tests.test(a_transaction_that_the_user_cannot_see_is_not_aborted)
     tests.end()
 
 

@@ -52,6 +52,7 @@ static bool add_ids(struct cli *c, struct txn_view *v, int32_t broker,
         memcpy(more, v->at, (size_t)v->count * sizeof(*more));
     }
     v->at = more;
+    v->hides_ids |= rs->weir_hides_ids;
     for (int32_t i = 0; i < rs->transaction_states.len; i++) {
         const struct list_transactions_response_transaction_state *from =
             &rs->transaction_states.at[i];
@@ -91,6 +92,8 @@ static enum err list_all_ids(struct cli *c, struct txn_view *v)
     *v = (struct txn_view){0};
     TRY(client_metadata(c->client, c->arena, &topic, 1, &m));
     v->unknown = led_by(&m, CLIENT_ANY_BROKER);
+    v->hides_coordinators =
+        m.topics.len > 0 && m.topics.at[0].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     for (int32_t i = 0; i < m.brokers.len; i++) {
         struct list_transactions_response rs;
         int32_t broker = m.brokers.at[i].node_id;
@@ -308,6 +311,10 @@ static void report_unknown(struct cli *c, const struct txn_view *v, const struct
                  "some transactions are missing because a coordinator does not respond\n"
                  "  'weir cluster health' shows which nodes are down");
     }
+    if (v->hides_ids) {
+        cli_note(
+            c, "you lack Describe on some transactional ids, so their transactions look Forgotten");
+    }
     if (open->unknown > 0) {
         cli_note(c,
                  "%d partition%s did not respond, so open transactions may be missing\n"
@@ -351,6 +358,15 @@ bool txn_is_named(struct cli *c, const struct txn_view_one *one)
         }
     }
     return c->argument_count == 0 || (one->id.at != NULL && cli_arguments_match(c, one->id));
+}
+
+bool txn_matches_hanging(struct cli *c, const struct txn_view_one *one, int64_t limit_ms)
+{
+    /* The time of a Forgotten transaction is a record's timestamp, which may be missing or in the future. */
+    const int64_t open_ms = MAX(env_wall_ms(c->env) - MAX(one->since_ms, 0), 0);
+
+    return !cli_has(c, CLI_OPT_HANGING) || ((one->since_ms >= 0 || one->id.at == NULL) &&
+                                            open_ms >= limit_ms && open_ms > one->timeout_ms);
 }
 
 struct bytes txn_name(struct cli *c, const struct txn_view_one *one)

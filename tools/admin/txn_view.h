@@ -49,6 +49,8 @@ struct txn_view {
     /* Number of brokers, partitions or ids that could not be queried. If any coordinator did not respond, no transaction gets the
      * state TXN_FORGOTTEN. */
     int32_t unknown;
+    /* The user lacks Describe on some transactional ids, or on __transaction_state. A live transaction may then look Forgotten. */
+    bool hides_ids, hides_coordinators;
 };
 
 /* Transactions that no coordinator knows have this state. */
@@ -60,6 +62,8 @@ int txn_view_load(struct cli *c, struct txn_view *out);
 int txn_view_ids(struct cli *c, struct txn_view *v);
 /* Whether the transaction matches the command's arguments (names or globs) or --producer. Without either, all match. */
 bool txn_is_named(struct cli *c, const struct txn_view_one *one);
+/* Whether the transaction has been open for `limit_ms`, and is Forgotten or past its timeout. Without --hanging, all match. */
+bool txn_matches_hanging(struct cli *c, const struct txn_view_one *one, int64_t limit_ms);
 /* Names a transaction for messages: "app-1", or "producer 4000" if it has no id. */
 struct bytes txn_name(struct cli *c, const struct txn_view_one *one);
 /* Prints that the requested transaction does not exist, and returns CLI_NOT_FOUND. */

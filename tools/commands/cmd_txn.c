@@ -14,13 +14,6 @@
 
 #include <stdio.h>
 
-static bool is_hanging(struct cli *c, const struct txn_view_one *one, int64_t limit_ms)
-{
-    int64_t open_ms = env_wall_ms(c->env) - one->since_ms;
-
-    return one->since_ms >= 0 && open_ms >= limit_ms && open_ms > one->timeout_ms;
-}
-
 /* Connects, and loads the transactions that match the command line. Returns an exit code. */
 static int load(struct cli *c, struct txn_view *v)
 {
@@ -73,7 +66,7 @@ int command_txn_list(struct cli *c)
     for (int32_t i = 0; i < v.count; i++) {
         const struct txn_view_one *one = &v.at[i];
 
-        if (cli_has(c, CLI_OPT_HANGING) && !is_hanging(c, one, hanging_ms)) {
+        if (!txn_matches_hanging(c, one, hanging_ms)) {
             continue;
         }
         cli_cell(t, one->id);

@@ -155,18 +155,26 @@ static void print_plan(struct cli *c, const struct txn_view *v, FILE *to)
 }
 
 /* Keeps the selected transactions that can be aborted. Prints an error for each of the others, and returns their count. */
-static int keep_open(struct cli *c, struct txn_view *v)
+static int keep_open(struct cli *c, struct txn_view *v, int64_t hanging_ms)
 {
+    const bool may_misjudge =
+        v->hides_ids || (v->hides_coordinators && cli_has(c, CLI_OPT_HANGING));
     int32_t kept = 0;
     int refused = 0;
 
     for (int32_t i = 0; i < v->count; i++) {
         const struct txn_view_one *one = &v->at[i];
 
-        if (!txn_is_named(c, one)) {
+        if (!txn_is_named(c, one) || !txn_matches_hanging(c, one, hanging_ms)) {
             continue;
         }
-        if (is_ongoing(one)) {
+        if (is_forgotten(one) && may_misjudge) {
+            cli_note(c,
+                     "%.*s: its transaction may be running; to check that, you need Describe on "
+                     "all transactional ids and on the topic __transaction_state",
+                     BYTES_ARG(txn_name(c, one)));
+            refused++;
+        } else if (is_ongoing(one)) {
             v->at[kept++] = *one;
         } else {
             cli_note(c,
@@ -208,16 +216,26 @@ static int abort_all(struct cli *c, const struct txn_view *v, int failed)
 
 int command_txn_abort(struct cli *c)
 {
+    const bool only_hanging = cli_has(c, CLI_OPT_HANGING);
     struct txn_view v;
+    int64_t hanging_ms;
 
-    if (c->argument_count == 0 && !cli_has(c, CLI_OPT_PRODUCER)) {
+    if (!cli_duration(c, CLI_OPT_HANGING, 0, &hanging_ms)) {
+        return CLI_USAGE;
+    }
+    if (c->argument_count == 0 && !cli_has(c, CLI_OPT_PRODUCER) && !only_hanging) {
         return cli_fail(c, CLI_USAGE,
                         "name the transaction: weir txn abort TXN-ID, or --producer ID\n"
                         "  list transactions with 'weir txn list'");
     }
     CLI_TRY(cli_connect(c));
     CLI_TRY(txn_view_load(c, &v));
-    int refused = keep_open(c, &v);
+    const int refused = keep_open(c, &v, hanging_ms) + (only_hanging ? v.unknown : 0);
+
+    if (v.count == 0 && refused == 0 && only_hanging) {
+        (void)fprintf(stderr, "No transaction is hanging.\n");
+        return c->format == CLI_TABLE ? CLI_OK : abort_all(c, &v, 0);
+    }
     if (v.count == 0) {
         return refused > 0 ? CLI_REFUSED : txn_not_found(c);
     }
