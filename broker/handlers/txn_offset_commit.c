@@ -55,8 +55,7 @@ static enum kafka_error error_of(enum kafka_error error)
 static void run_checked(struct machine *m, struct coordinator_request *r)
 {
     const struct txn_offsets *t = r->context;
-    enum kafka_error error =
-        machine_check_fence(m, t->in->producer_id, t->in->producer_epoch, t->check.look.stand);
+    enum kafka_error error = machine_check_fence(m, t->in->producer_id, t->check.look.stand);
 
     if (error == KAFKA_NONE) {
         group_machine_run(m, &r->call, group_txn_offset_commit);

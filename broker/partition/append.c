@@ -192,7 +192,7 @@ static enum kafka_error check_transaction(const struct append *a, const struct p
     int64_t id = a->header.producer_id;
 
     if (batch_is_transactional(&a->header)) {
-        return partition_check_stand(p, id, a->header.producer_epoch, a->stand);
+        return partition_check_stand(p, id, a->stand);
     }
     return batch_has_producer(&a->header) &&
                    transactions_begun_at(partition_transactions(p), id) >= 0

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
+#include "broker/partition/partition_internal.h"
 #include "protocol/compression.h"
 
 enum {
@@ -53,6 +54,7 @@ struct machine {
     size_t appended_bytes; /* since the load */
     bool is_unloaded;      /* from machines_unload_one() until the next load ends */
     int calm_retries;
+    int32_t forced_term; /* when the load began */
     uint64_t markers_applied;
 };
 
@@ -156,6 +158,21 @@ static bool keeps_waiting(struct machine *m)
     return m->wanted_bytes > 0 && m->calm_retries < (m->is_unloaded ? CALM_RETRIES : 1);
 }
 
+int32_t machine_forced_term(const struct machine *m)
+{
+    return m->forced_term;
+}
+
+static bool awaits_recovery(const struct machine *m)
+{
+    return m->kind->follows_recoveries && partition_awaits_recovery(m->partition);
+}
+
+static bool has_missed_recovery(const struct machine *m)
+{
+    return m->kind->follows_recoveries && m->forced_term != partition_forced_term(m->partition);
+}
+
 static void load_failed(struct machine *m, enum err e)
 {
     log_error("cannot load coordinator state, retrying",
@@ -169,6 +186,10 @@ static void load_end(struct machine *m)
 {
     const struct core *c = m->core;
 
+    if (has_missed_recovery(m)) {
+        machine_reload(m);
+        return;
+    }
     memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory);
     m->active = true;
     m->is_unloaded = false;
@@ -325,7 +346,7 @@ static void load_begin(struct machine *m)
 {
     forget_state(m);
     m->stale = false;
-    if (m->partition->replica.role.serving && keeps_waiting(m)) {
+    if (m->partition->replica.role.serving && (keeps_waiting(m) || awaits_recovery(m))) {
         retry_later(m);
         return;
     }
@@ -335,6 +356,7 @@ static void load_begin(struct machine *m)
         m->is_unloaded = false;
         return; /* machine_role_changed() starts the load later */
     }
+    m->forced_term = partition_forced_term(m->partition);
     m->next_offset = plog_start(m->partition->log);
     m->end_offset = plog_end(m->partition->log);
     enum err e =
@@ -414,9 +436,9 @@ bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t p
 }
 
 enum kafka_error machine_check_fence(const struct machine *m, int64_t producer_id,
-                                     int16_t producer_epoch, struct producer_fence was)
+                                     struct producer_fence was)
 {
-    return partition_check_stand(m->partition, producer_id, producer_epoch, was);
+    return partition_check_stand(m->partition, producer_id, was);
 }
 
 uint64_t machine_markers_applied(const struct machine *m)
@@ -560,7 +582,9 @@ void machines_image_changed(struct core *core, const struct image *old)
     list_for_each (&core->partitions.machines, link) {
         struct machine *m = CONTAINER_OF(link, struct machine, link);
 
-        if (m->active && m->kind->image_changed != NULL) {
+        if (m->active && has_missed_recovery(m)) {
+            machine_reload(m);
+        } else if (m->active && m->kind->image_changed != NULL) {
             m->kind->image_changed(m->state, old);
         }
     }

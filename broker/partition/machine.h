@@ -17,6 +17,8 @@
 struct machine_kind {
     struct bytes topic;
     enum plog_role role;
+    /* Set if the state depends on machine_forced_term(). It loads only once that is known, and again when it changes. */
+    bool follows_recoveries;
     /* Creates an empty state. Can fail with ERR_NOMEM. */
     enum err (*create)(struct machine *m, void **state);
     /* Replays one uncompressed batch, in log order. The batch stays valid until load_end(), which is called after every few batches.
@@ -62,12 +64,14 @@ bool machine_has_room(const struct machine *m, size_t bytes);
 bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t producer_epoch);
 /* Calls partition_check_stand() on the machine's partition. */
 enum kafka_error machine_check_fence(const struct machine *m, int64_t producer_id,
-                                     int16_t producer_epoch, struct producer_fence was);
+                                     struct producer_fence was);
 /* Call if the state no longer matches the log. It is destroyed and reloaded in the next event loop iteration. */
 void machine_reload(struct machine *m);
 struct core *machine_core(const struct machine *m);
 /* The partition's leader epoch. It is higher than that of any earlier owner of this state. */
 int32_t machine_epoch(const struct machine *m);
+/* The leader epoch of the partition's last forced recovery before this load, or 0 if it had none. */
+int32_t machine_forced_term(const struct machine *m);
 
 /* ---- for request routing ---- */
 

@@ -42,3 +42,8 @@ uint64_t partition_own_replica(const struct core *c, const struct image_topic *t
                                int32_t partition);
 /* Returns false until the metadata has registered this node's disk. */
 bool partitions_may_open(const struct core *c, const struct image *image);
+/* The leader epoch of the partition's last forced recovery, or 0 if it had none. */
+int32_t partition_forced_term(const struct partition *p);
+/* True if a forced recovery may have yet to reach this replica. A change of disks is one, and a sole replica serves before that
+ * change is registered. */
+bool partition_awaits_recovery(const struct partition *p);

@@ -3,8 +3,6 @@
  * partition.h declares these functions. They run on the partition's core and change nothing.
  */
 #include "broker/partition/partition.h"
-
-#include "broker/image/internal_topics.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/returned_disk.h"
 #include "protocol/election_type.h"
@@ -51,27 +49,8 @@ bool partition_may_have_lost_marker(const struct partition *p, int64_t producer_
            partition_epoch_at(p, begun_at) < p->replica.role.epoch - FORCED_TERM_GAP / 2;
 }
 
-/* True if a transaction of an earlier producer epoch is open here, and a forced recovery may have made its coordinator forget it.
- * Without such a recovery, this is a deposed leader that has missed the marker. */
-static bool coordinator_may_have_lost(const struct partition *p, int64_t producer_id,
-                                      int16_t producer_epoch)
-{
-    if (transactions_begun_at(partition_transactions(p), producer_id) < 0 ||
-        producers_epoch(plog_producers(p->log), producer_id) >= producer_epoch) {
-        return false;
-    }
-    const struct image_topic *t = image_topic_by_name(p->core->image, TRANSACTIONS_TOPIC);
-
-    for (int32_t i = 0; t != NULL && i < t->partition_count; i++) {
-        if (t->partitions[i].takeover.forced_term > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
-                                       int16_t producer_epoch, struct producer_fence was)
+                                       struct producer_fence was)
 {
     if (was.last_end == END_NOT_LOADED &&
         transactions_begun_at(partition_transactions(p), producer_id) < 0) {
@@ -81,8 +60,7 @@ enum kafka_error partition_check_stand(const struct partition *p, int64_t produc
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     /* The next transaction would join the open one. A producer that is refused aborts, which ends both. */
-    if (partition_may_have_lost_marker(p, producer_id) ||
-        coordinator_may_have_lost(p, producer_id, producer_epoch)) {
+    if (partition_may_have_lost_marker(p, producer_id)) {
         return KAFKA_INVALID_TXN_STATE;
     }
     return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||

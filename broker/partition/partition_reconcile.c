@@ -49,6 +49,21 @@ bool partitions_may_open(const struct core *c, const struct image *image)
            (b == NULL || b->epoch < 0 || uuid_equal(b->directory, c->node->directory_id));
 }
 
+int32_t partition_forced_term(const struct partition *p)
+{
+    const struct image_topic *t = image_topic_by_id(p->core->image, p->key.topic_id);
+
+    return t != NULL && p->key.partition < t->partition_count
+               ? t->partitions[p->key.partition].takeover.forced_term
+               : 0;
+}
+
+bool partition_awaits_recovery(const struct partition *p)
+{
+    return !partitions_may_open(p->core, p->core->image) ||
+           p->replica.role.epoch < partition_forced_term(p);
+}
+
 static enum err open_new(struct following *f, const struct image_topic *topic, int32_t partition)
 {
     const bool may_open =

@@ -201,18 +201,23 @@ def a_transaction_that_its_coordinator_has_lost_is_never_committed(version):
         copy_disk(node)
         await_health(cluster)
         producer.send("copied", 0, b"undecided")
+        until(lambda: client.call("find_coordinator", 3, key="exact", key_type=0)["error_code"] == "NONE")
+        repeat(producer.commit_offset, "exact", "copied", 0, 1)
         switch_disks(node, "data")
-        until(lambda: "Stop transactional" in attempt(cluster.at, "partition", "recover", "--force", "--dry-run").stderr)
+        until(lambda: "fences its transactional" in attempt(cluster.at, "partition", "recover", "--force", "--dry-run").stderr)
         node.stop()
         node.set(f"metadata.log.dir={node.data}/new")
         replace_home(node, "older")
         await_health(cluster)
+        assert refused(repeat, producer.end, True) == "PRODUCER_FENCED"
         producer = kind(client, "writer", 600000)
-        assert refused(producer.send, "copied", 0, b"refused") == "INVALID_TXN_STATE"
-        end(producer, False)
         producer.send("copied", 0, b"next")
+        repeat(producer.commit_offset, "exact", "copied", 1, 0)
+        weir(cluster.at, "txn", "abort", "--hanging", "0s", "--yes")
         end(producer, True)
         assert committed(client, "copied", 0) == [b"next"]
+        offsets = client.call("offset_fetch", 7, group_id="exact", topics=None, require_stable=True)["topics"][0]["partitions"]
+        assert [(p["partition_index"], p["committed_offset"]) for p in offsets] == [(1, 0)], offsets
 
 
 def a_lost_abort_marker_commits_no_offset():

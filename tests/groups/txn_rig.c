@@ -34,7 +34,11 @@ static void forget(void *context, struct txn_marking *m)
 static void start(struct fake_host *h, const struct coordinator_host *base)
 {
     struct txn_rig *r = rig_of(h);
-    struct txns_host host = {.base = *base, .mark = mark, .forget = forget};
+    struct txns_host host = {.base = *base,
+                             .mark = mark,
+                             .forget = forget,
+                             .forced_term = r->forced_term,
+                             .restored_ms = r->restored_ms};
 
     CHECK_OK(txns_new(&host, 0, &r->txns));
     for (int32_t i = 0; i < h->batch_count; i++) {

@@ -21,6 +21,8 @@ enum {
     CONNECTED_US = 1000 * 1000, /* the time until every core is connected to every node */
     TIMEOUT_MS = 5000,
     PRODUCE_VERSION = 12, /* the last version with topic names */
+    OLD_PRODUCE_VERSION = 11,
+    OLD_TRANSACTION_API_VERSION = 3,
     TOPIC_RESOURCE = 2,
     BROKER_RESOURCE = 4,
     BATCH_BYTES_MAX = 1 << 20,
@@ -31,7 +33,7 @@ struct script_client {
     struct arena *arena;
     struct kafka_link link;
     struct env_thread *thread;
-    bool stopping;
+    bool stopping, uses_old_transactions;
     /* The call under way. */
     enum { IDLE, TO_CONNECT, TO_SEND, SENT, TO_DROP } state;
     const char *host;
@@ -105,17 +107,28 @@ static bool exchange(struct script_client *c, int broker, struct script_request 
     return sim_run_until(c->stage->run->sim, is_idle, c, request.wait_us);
 }
 
-static int16_t version_of(int16_t api)
+void script_client_use_old_transactions(struct script_client *c)
 {
-    return api == API_PRODUCE ? (int16_t)PRODUCE_VERSION : api_find(api)->last_stable;
+    c->uses_old_transactions = true;
+}
+
+static int16_t version_of(const struct script_client *c, int16_t api)
+{
+    if (api == API_PRODUCE) {
+        return c->uses_old_transactions ? OLD_PRODUCE_VERSION : PRODUCE_VERSION;
+    }
+    if (c->uses_old_transactions && (api == API_END_TXN || api == API_ADD_PARTITIONS_TO_TXN)) {
+        return OLD_TRANSACTION_API_VERSION;
+    }
+    return api_find(api)->last_stable;
 }
 
 static struct script_request encode(struct script_client *c, int16_t api, const void *request,
                                     uint64_t wait_us)
 {
     return (struct script_request){
-        api, version_of(api),
-        message_bytes(c->arena, api_find(api)->request, version_of(api), request), wait_us};
+        api, version_of(c, api),
+        message_bytes(c->arena, api_find(api)->request, version_of(c, api), request), wait_us};
 }
 
 static bool decode(struct script_client *c, int16_t api, struct bytes body, void *response)
@@ -123,7 +136,7 @@ static bool decode(struct script_client *c, int16_t api, struct bytes body, void
     struct wire_reader r = wire_reader_of(body);
 
     SCENARIO_CHECK(body.at == NULL || message_read(&r, c->arena, api_find(api)->response,
-                                                   version_of(api), response) == OK,
+                                                   version_of(c, api), response) == OK,
                    "the answer to API %d does not parse", api);
     return body.at != NULL;
 }

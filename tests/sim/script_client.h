@@ -31,6 +31,8 @@ struct script_client *script_client_new(struct cluster_stage *s, const char *hos
 void script_client_free(struct script_client *c);
 void script_client_arena_set(struct script_client *c, struct arena *arena);
 struct arena *script_client_arena(const struct script_client *c);
+/* From now on, requests have the versions of a client that does not know transaction version 2. */
+void script_client_use_old_transactions(struct script_client *c);
 /* The clock of the client's machine. */
 int64_t script_wall_ms(const struct script_client *c);
 void script_sleep(const struct script_client *c, uint64_t us);

@@ -277,10 +277,11 @@ static void explain_transactions(const struct recovery *r)
             bytes_equal(r->rows[i].topic, BYTES("__transaction_state"))) {
             (void)fprintf(
                 stderr,
-                "The lost records of __transaction_state can include commits and aborts, so a\n"
-                "transaction that is open now may end with the wrong result. Stop transactional\n"
-                "producers first. Before you start them again, abort the transactions that\n"
-                "'weir txn list --hanging 1s' shows.\n");
+                "Recovering __transaction_state fences its transactional producers; restart them.\n"
+                "A commit whose markers are not all written may be aborted in the other "
+                "partitions.\n"
+                "Afterwards, run 'weir txn abort --hanging 0s' to unblock read_committed "
+                "consumers.\n");
             return;
         }
     }

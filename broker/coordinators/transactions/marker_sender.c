@@ -8,7 +8,7 @@
  * FENCED   A partition that has seen a newer coordinator epoch rejects the marker. This coordinator will soon learn that it was
  *          replaced, so the marker is not retried, and `done` is never called.
  * REJECTED If a marker is rejected for its producer epoch, the transaction is still open on that partition. The marker is retried
- *          until an operator aborts that transaction.
+ *          until an operator aborts that transaction. Neither rule applies with txn_marking.may_be_outdated.
  * OWNER    The coordinator's core.
  */
 #include "broker/coordinators/transactions/marker_sender.h"
@@ -81,9 +81,14 @@ static void due_in(struct marker_sender *w, uint64_t us)
 static void marker_done(struct marker_call *call)
 {
     struct marker_sender_part *part = CONTAINER_OF(call, struct marker_sender_part, call);
-    const struct marker *marker = &call->marker;
+    struct marker *marker = &call->marker;
     struct marker_sender *w = part->all;
 
+    if (w->of != NULL && w->of->may_be_outdated &&
+        (marker->error == KAFKA_INVALID_PRODUCER_EPOCH ||
+         marker->error == KAFKA_TRANSACTION_COORDINATOR_FENCED)) {
+        marker->error = KAFKA_NONE;
+    }
     part->in_flight = false;
     w->in_flight--;
     if (marker->error == KAFKA_NONE) {

@@ -15,6 +15,7 @@
 #include "broker/coordinators/host.h"
 #include "broker/coordinators/transactions/marker_sender.h"
 #include "broker/core/node.h"
+#include "broker/peers/peer_history.h"
 
 /* The machine's state. */
 struct hosted_txns {
@@ -67,10 +68,13 @@ void transaction_machines_resume(struct core *c)
 
 static enum err create(struct machine *m, void **state)
 {
+    const struct peer_history *history = machine_core(m)->node->history;
     const struct txns_host host = {.base = coordinator_host_of(m),
                                    .mark = mark,
                                    .forget = forget,
-                                   .holds_commits = holds_commits};
+                                   .holds_commits = holds_commits,
+                                   .forced_term = machine_forced_term(m),
+                                   .restored_ms = history == NULL ? 0 : history->restored_ms};
     struct hosted_txns *h = mem_zalloc(1, sizeof(*h));
 
     if (h == NULL) {
@@ -127,6 +131,7 @@ static void destroy(void *state)
 const struct machine_kind transaction_machine = {
     .topic = TRANSACTIONS_TOPIC,
     .role = PLOG_OFFSETS,
+    .follows_recoveries = true,
     .create = create,
     .load = load,
     .loaded = loaded,

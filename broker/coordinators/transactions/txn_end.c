@@ -75,6 +75,9 @@ void txn_changed(struct txns *t, struct txn *one)
                                 MIN(left_ms, (int64_t)v->transaction_timeout_ms), timed_out);
     }
     if (txn_is_prepared(one) && !one->marks && !list_linked(&one->decided)) {
+        const bool ends_producer_id =
+            v->transaction_status == TXN_PREPARE_ABORT && v->producer_epoch == TXN_EPOCH_MAX;
+
         one->marking =
             (struct txn_marking){.transactional_id = one->id,
                                  .producer_id = v->producer_id,
@@ -82,6 +85,7 @@ void txn_changed(struct txns *t, struct txn *one)
                                  .commit = v->transaction_status == TXN_PREPARE_COMMIT,
                                  .bumped = v->client_transaction_version >= TXN_BUMPS_EPOCH &&
                                            v->producer_epoch < TXN_EPOCH_MAX,
+                                 .may_be_outdated = one->age != TXN_CURRENT || ends_producer_id,
                                  .abort_free_epoch = one->abort_free_epoch,
                                  .topics = one->topics,
                                  .topic_count = one->topic_count};
@@ -140,7 +144,9 @@ void txns_marked(struct txns *t, struct txn_marking *m)
     }
     coordinator_begin(&t->base);
     one->marked = true;
-    if (m->next_is_open) {
+    if (one->age != TXN_CURRENT) {
+        txn_outdated_abort(t, one);
+    } else if (m->next_is_open) {
         adopt_next(t, one);
     }
     txn_resume(t, one);

@@ -197,6 +197,7 @@ static enum err apply(struct txns *t, struct bytes id, const struct transaction_
     one->abort_free_epoch =
         value->producer_id == one->value.producer_id ? one->abort_free_epoch : 0;
     one->value = *value;
+    one->age = TXN_CURRENT;
     one->marked = one->covered = one->commit_deferred = false;
     one->value.unknown_tags = NULL;
     one->value.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
@@ -239,7 +240,7 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
     struct record_header headers[HEADERS_MAX] = {
         coordinator_stamp_header(&t->base, txns_stamp_ms(t))};
     struct batch_builder_record record = {
-        .timestamp_ms = txns_wall_ms(t),
+        .timestamp_ms = MAX(txns_wall_ms(t), t->host.restored_ms), /* see txn_age_of() */
         .key = coordinator_encode(a, &transaction_log_key_message, KIND_TRANSACTION, 0,
                                   &(struct transaction_log_key){.transactional_id = id}),
         .value = value == NULL ? BYTES_NULL
@@ -308,7 +309,7 @@ static int32_t header_epoch(struct bytes headers, struct bytes key, int32_t max)
     return TXN_NO_EPOCH;
 }
 
-static enum err load_record(struct txns *t, const struct record *r)
+static enum err load_record(struct txns *t, const struct record *r, enum txn_age age)
 {
     struct arena *a = &t->base.scratch;
     struct transaction_log_key key;
@@ -344,6 +345,7 @@ static enum err load_record(struct txns *t, const struct record *r)
         value.producer_epoch = TXN_EPOCH_MAX; /* older versions let the last epoch overflow */
     }
     TRY(apply(t, key.transactional_id, &value, &one));
+    one->age = age;
     one->last_epoch = (int16_t)header_epoch(r->headers, LAST_EPOCH_HEADER, TXN_EPOCH_MAX);
     one->abort_free_epoch = MAX(header_epoch(r->headers, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1), 0);
     one->idle_stamp_ms =
@@ -365,7 +367,7 @@ enum err txns_load(struct txns *t, struct bytes batch)
     }
     record_reader_init(&reader, batch_records(batch), header.record_count);
     while ((e = record_next(&reader, &record)) == OK) {
-        e = load_record(t, &record);
+        e = load_record(t, &record, txn_age_of(t, &header));
         arena_reset(&t->base.scratch);
         TRY(e == ERR_MALFORMED || e == ERR_LIMIT ? ERR_CORRUPT : e);
     }
@@ -446,7 +448,13 @@ void txns_loaded(struct txns *t, int64_t end_offset)
     coordinator_begin(&t->base);
     map_for_each(&t->by_id, link)
     {
-        txn_changed(t, CONTAINER_OF(link, struct txn, link));
+        struct txn *one = CONTAINER_OF(link, struct txn, link);
+
+        if (one->age == TXN_CURRENT) {
+            txn_changed(t, one);
+        } else {
+            txn_outdated_loaded(t, one);
+        }
     }
     coordinator_timer_start(
         &t->base, &t->expiry,

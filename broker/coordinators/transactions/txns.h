@@ -31,6 +31,8 @@ struct txn_marking {
     /* Set if the markers carry a bumped producer epoch. If a partition has an open transaction in that epoch, the producer has begun
      * its next transaction there, so the partition already has this marker. */
     bool bumped;
+    /* Set if partitions may know later producer or coordinator epochs from lost records. A partition that does needs no marker. */
+    bool may_be_outdated;
     bool next_is_open;        /* set by the host if a partition has the next transaction open */
     int32_t abort_free_epoch; /* no transaction of this producer epoch or a later one was aborted */
     const struct txn_topic *topics;
@@ -46,6 +48,9 @@ struct txns_host {
     void (*forget)(void *context, struct txn_marking *m);
     /* Optional. While it returns true, commits wait for txns_resume_commits(). */
     bool (*holds_commits)(void *context);
+    /* Records from before this leader epoch or this wall-clock time may be outdated (txn_outdated.c). 0: none are. */
+    int32_t forced_term;
+    int64_t restored_ms;
 };
 
 /* Creates a coordinator. `host` is copied. `partition` is the partition of __transaction_state, for log lines. May return

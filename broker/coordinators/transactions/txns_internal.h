@@ -30,6 +30,9 @@ enum {
         2, /* from this client_transaction_version on, EndTxn bumps the epoch (KIP-890) */
 };
 
+/* Whether the log may have lost records after an id's last one. */
+enum txn_age { TXN_CURRENT, TXN_BEFORE_RESTORE, TXN_BEFORE_RECOVERY };
+
 struct txn {
     struct map_link link; /* in txns->by_id */
     struct bytes id;      /* owned */
@@ -44,6 +47,7 @@ struct txn {
     int16_t last_epoch;
     /* No transaction of this producer epoch or a later one was aborted (see RECOVERY in broker/partition/marker.h). */
     int32_t abort_free_epoch;
+    enum txn_age age;
     int64_t idle_stamp_ms; /* time of the last change, by the expiry clock */
     struct coordinator_timer
         timeout; /* times out an Ongoing transaction, or ends the TXN_LINGER_MS wait while `marked` */
@@ -124,6 +128,14 @@ void txn_changed(struct txns *t, struct txn *one);
 /* Aborts the ongoing transaction and bumps the epoch. If `may_recover`, its producer may continue with the new epoch; otherwise it
  * is fenced permanently. */
 void txn_abort(struct txns *t, struct txn *one, bool may_recover);
+
+/* ---- txn_outdated.c ---- */
+
+enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch);
+/* Replaces txn_changed() at the end of the load, for an id that is not TXN_CURRENT. */
+void txn_outdated_loaded(struct txns *t, struct txn *one);
+/* Fences such an id, and aborts whatever is open in the partitions of its transaction. Call it inside an operation. */
+void txn_outdated_abort(struct txns *t, struct txn *one);
 
 /* ---- txn_wait.c ---- */
 
