@@ -138,6 +138,15 @@ def all_hanging_transactions_are_aborted_and_no_other(node):
         until(lambda: stable_end(client, "pay", 0) == client.end_of("pay", 0))
 
 
+def a_transaction_is_found_after_its_records_were_deleted(node):
+    with Client(node.at) as client:
+        lost = forgotten(client)
+        ends = [{"partition_index": partition, "offset": -1} for partition in (0, 1)]
+        for result in client.call("delete_records", 2, topics=[{"name": "pay", "partitions": ends}], timeout_ms=10000)["topics"][0]["partitions"]:
+            accept(result, "DeleteRecords")
+        assert [r["producer_id"] for r in rows(node, "txn", "abort", "--hanging", "0s", "--yes")] == [lost.id]
+
+
 def a_transaction_that_the_user_cannot_see_is_not_aborted():
     with AclCluster([]) as cluster:
         at = cluster.members[0].open
@@ -252,7 +261,7 @@ def main():
     with Node() as node:
         for function in (nothing_is_there_at_first, an_open_transaction_is_shown_with_what_waits_for_it, an_operator_aborts_one,
                          names_do_not_break_out, one_that_its_coordinator_forgot_hangs_until_somebody_ends_it,
-                         all_hanging_transactions_are_aborted_and_no_other):
+                         all_hanging_transactions_are_aborted_and_no_other, a_transaction_is_found_after_its_records_were_deleted):
             tests.test(function, node)
         if absent := missing("java", "mvn"):
             tests.skip("kafkas tool finds and ends it", f"{absent} is missing")

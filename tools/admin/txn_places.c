@@ -1,7 +1,7 @@
 /* tools/admin/txn_places.c: finds the partitions that have open transactions.
  *
- * WHY      The last stable offset is below the high watermark exactly when a transaction is open. So two ListOffsets lookups
- *          find the few partitions that need a DescribeProducers request, however large the cluster is.
+ * WHY      The last stable offset is below the high watermark when a transaction is open, unless all records were deleted. So
+ *          ListOffsets finds the few partitions that need a DescribeProducers request, however large the cluster is.
  */
 #include "tools/admin/txn_view.h"
 
@@ -21,9 +21,9 @@ static int by_place(const void *a, const void *b)
     return order != 0 ? order : COMPARE(x->partition, y->partition);
 }
 
-/* Builds an end-offset query for every partition. Returns NULL if out of memory. */
-static struct cluster_offset *end_queries_of(struct arena *arena, const struct metadata_response *m,
-                                             int32_t *count)
+/* Builds an offset query for every partition. Returns NULL if out of memory. */
+static struct cluster_offset *queries_of(struct arena *arena, const struct metadata_response *m,
+                                         int64_t which, int32_t *count)
 {
     struct cluster_offset *all;
 
@@ -39,23 +39,27 @@ static struct cluster_offset *end_queries_of(struct arena *arena, const struct m
             all[at++] = (struct cluster_offset){.topic = m->topics.at[i].name,
                                                 .partition = p->partition_index,
                                                 .leader = p->leader_id,
-                                                .at = CLUSTER_OFFSET_END};
+                                                .at = which};
         }
     }
     return all;
 }
 
-/* Keeps in `ends`, sorted, only the partitions whose last stable offset is below their end. Returns how many. */
+/* Keeps in `ends`, sorted, only the partitions whose last stable offset is below their end, and the emptied ones. Those have
+ * CLUSTER_OFFSET_START in `at`. Returns how many. */
 static int32_t keep_held(struct cluster_offset *ends, const struct cluster_offset *stable,
-                         int32_t count, int32_t *unknown)
+                         const struct cluster_offset *starts, int32_t count, int32_t *unknown)
 {
     int32_t kept = 0;
 
     for (int32_t i = 0; i < count; i++) {
-        if (ends[i].error != KAFKA_NONE || stable[i].error != KAFKA_NONE) {
+        if (ends[i].error != KAFKA_NONE || stable[i].error != KAFKA_NONE ||
+            starts[i].error != KAFKA_NONE) {
             (*unknown)++;
         } else if (stable[i].offset < ends[i].offset) {
             ends[kept++] = ends[i];
+        } else if (ends[i].offset > 0 && starts[i].offset >= stable[i].offset) {
+            ends[kept++] = starts[i];
         }
     }
     if (kept > 0) {
@@ -74,10 +78,11 @@ struct held {
 static void fill_request(struct cli *c, const struct held *h, int32_t leader,
                          struct describe_producers_request *rq)
 {
+    int32_t *numbers = ARENA_ARRAY(c->arena, int32_t, h->count);
     int32_t count = 0;
 
     rq->topics = describe_producers_request_topics_new(c->arena, h->count);
-    for (int32_t i = 0; rq->topics.len > 0 && i < h->count; i++) {
+    for (int32_t i = 0; numbers != NULL && rq->topics.len > 0 && i < h->count; i++) {
         struct describe_producers_request_topic *t = &rq->topics.at[MAX(count - 1, 0)];
 
         if (h->at[i].leader != leader) {
@@ -86,12 +91,9 @@ static void fill_request(struct cli *c, const struct held *h, int32_t leader,
         if (count == 0 || !bytes_equal(t->name, h->at[i].topic)) {
             t = &rq->topics.at[count++];
             t->name = h->at[i].topic;
-            t->partition_indexes = int32_array_new(c->arena, h->count - i);
-            t->partition_indexes.len = 0;
+            t->partition_indexes = (struct int32_array){&numbers[i], 0};
         }
-        if (t->partition_indexes.at != NULL) {
-            t->partition_indexes.at[t->partition_indexes.len++] = h->at[i].partition;
-        }
+        t->partition_indexes.at[t->partition_indexes.len++] = h->at[i].partition;
     }
     rq->topics.len = count;
 }
@@ -162,7 +164,9 @@ static enum err ask_leader(struct cli *c, const struct held *h, int32_t leader,
                               : bsearch(&key, h->at, (size_t)h->count, sizeof(key), by_place);
 
             if (p->error_code != KAFKA_NONE) {
-                out->unknown++;
+                /* An emptied partition blocks no consumer yet, so the user needs no Read on it. */
+                out->unknown += p->error_code != KAFKA_TOPIC_AUTHORIZATION_FAILED || end == NULL ||
+                                end->at != CLUSTER_OFFSET_START;
             } else if (end != NULL) {
                 take_partition(out, end, p);
             }
@@ -194,15 +198,17 @@ int txn_places_find(struct cli *c, struct txn_places *out)
 
     *out = (struct txn_places){0};
     CLI_TRY(cluster_topics(c, c->arena, NULL, 0, &m));
-    struct cluster_offset *stable = end_queries_of(c->arena, &m, &count);
-    struct cluster_offset *ends = end_queries_of(c->arena, &m, &count);
-    if (stable == NULL || ends == NULL) {
+    struct cluster_offset *stable = queries_of(c->arena, &m, CLUSTER_OFFSET_END, &count);
+    struct cluster_offset *ends = queries_of(c->arena, &m, CLUSTER_OFFSET_END, &count);
+    struct cluster_offset *starts = queries_of(c->arena, &m, CLUSTER_OFFSET_START, &count);
+    if (stable == NULL || ends == NULL || starts == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
     /* The return values can be ignored: each failed query has its own error set. */
     (void)cluster_offsets(c->client, c->arena, stable, count, CLUSTER_READ_COMMITTED);
     (void)cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL);
-    const struct held held = {ends, keep_held(ends, stable, count, &out->unknown)};
+    (void)cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL);
+    const struct held held = {ends, keep_held(ends, stable, starts, count, &out->unknown)};
     for (int32_t i = 0; i < m.brokers.len; i++) {
         bool leads = false;
 

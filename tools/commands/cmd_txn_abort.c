@@ -233,7 +233,7 @@ int command_txn_abort(struct cli *c)
     const int refused = keep_open(c, &v, hanging_ms) + (only_hanging ? v.unknown : 0);
 
     if (v.count == 0 && refused == 0 && only_hanging) {
-        (void)fprintf(stderr, "No transaction is hanging.\n");
+        (void)fprintf(stderr, "No transaction is hanging in the topics that you may describe.\n");
         return c->format == CLI_TABLE ? CLI_OK : abort_all(c, &v, 0);
     }
     if (v.count == 0) {
