@@ -157,6 +157,7 @@ def a_transaction_that_the_user_cannot_see_is_not_aborted():
         assert "look Forgotten" in weir(at, "txn", "list")[1]
         for which in ("--producer", str(producer.id)), ("--hanging", "0s"):
             assert "may be running" in weir(at, "txn", "abort", *which, "--yes", expect=REFUSED)[1]
+        assert "Read on __consumer_offsets" in weir(at, "txn", "abort", "--hanging", "1h", "--yes", expect=REFUSED)[1]
         assert stable_end(cluster.admin, "pay", 0) == 0
 
 

@@ -204,9 +204,10 @@ int txn_places_find(struct cli *c, struct txn_places *out)
     if (stable == NULL || ends == NULL || starts == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
-    /* The return values can be ignored: each failed query has its own error set. */
-    (void)cluster_offsets(c->client, c->arena, stable, count, CLUSTER_READ_COMMITTED);
+    /* The return values can be ignored: each failed query has its own error set. The ends come first, so that new records do not
+     * make a partition look blocked. */
     (void)cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL);
+    (void)cluster_offsets(c->client, c->arena, stable, count, CLUSTER_READ_COMMITTED);
     (void)cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL);
     const struct held held = {ends, keep_held(ends, stable, starts, count, &out->unknown)};
     for (int32_t i = 0; i < m.brokers.len; i++) {

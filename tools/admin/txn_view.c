@@ -318,7 +318,8 @@ static void report_unknown(struct cli *c, const struct txn_view *v, const struct
     if (open->unknown > 0) {
         cli_note(c,
                  "%d partition%s did not respond, so open transactions may be missing\n"
-                 "  'weir partition list --unhealthy' shows those without a leader",
+                 "  'weir partition list --unhealthy' shows those without a leader; you also need "
+                 "Read on their topics",
                  open->unknown, open->unknown == 1 ? "" : "s");
     }
 }

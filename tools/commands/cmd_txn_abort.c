@@ -214,6 +214,20 @@ static int abort_all(struct cli *c, const struct txn_view *v, int failed)
     return cli_table_end_partly(t, done, failed, exit);
 }
 
+/* Counts __consumer_offsets as unknown if the user cannot see it. A transaction that hangs there blocks its group. */
+static int check_offsets_topic(struct cli *c, struct txn_view *v)
+{
+    const struct bytes topic = BYTES("__consumer_offsets");
+    struct metadata_response m;
+
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, &topic, 1, &m), "metadata"));
+    if (m.topics.len > 0 && m.topics.at[0].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+        cli_note(c, "cannot look for hanging offset commits: you need Read on __consumer_offsets");
+        v->unknown++;
+    }
+    return CLI_OK;
+}
+
 int command_txn_abort(struct cli *c)
 {
     const bool only_hanging = cli_has(c, CLI_OPT_HANGING);
@@ -230,6 +244,9 @@ int command_txn_abort(struct cli *c)
     }
     CLI_TRY(cli_connect(c));
     CLI_TRY(txn_view_load(c, &v));
+    if (only_hanging) {
+        CLI_TRY(check_offsets_topic(c, &v));
+    }
     const int refused = keep_open(c, &v, hanging_ms) + (only_hanging ? v.unknown : 0);
 
     if (v.count == 0 && refused == 0 && only_hanging) {
