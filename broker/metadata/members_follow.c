@@ -292,7 +292,15 @@ static void choose_voters(const struct core *c, struct wanted *w)
     }
 }
 
-/* A member whose disk is gone never catches up. Waiting to make it a voter would block the change that replaces it. */
+static bool has_unregistered_disk(const struct core *c, uint64_t id)
+{
+    const struct image_broker *b = image_broker_find(c->image, replica_node(id));
+
+    return b != NULL && b->epoch >= 0 && metadata_nonce(b->directory) != replica_nonce(id);
+}
+
+/* A member whose disk is gone never catches up. Waiting to make it a voter would block the change that replaces it.
+ * A new disk adds no voter until it is registered, because its node exits if the registration is refused. */
 static void skip_replaced(const struct metadata *m, struct wanted *w)
 {
     for (int i = 0; i < w->count; i++) {
@@ -300,7 +308,7 @@ static void skip_replaced(const struct metadata *m, struct wanted *w)
             const struct metadata_join_request *a = &m->join_requests[k];
 
             if (a->granted && replica_node(a->id) == replica_node(w->at[i].id) &&
-                a->id != w->at[i].id) {
+                (a->id != w->at[i].id || has_unregistered_disk(m->core, a->id))) {
                 w->at[i].voter = false;
             }
         }

@@ -253,6 +253,31 @@ def a_cluster_node_loses_its_metadata_disk():
         assert ends(node) == [3 if p in lost else 6 for p in range(PARTITIONS)]
 
 
+def refused_disks_get_no_vote_in_a_rebuilt_quorum():
+    cluster = Cluster()
+    survivor, *lost = cluster.members
+    for member in cluster.members:
+        use(member, "data", "a")
+    with cluster:
+        create(cluster, "copied")
+        until(lambda: attempt(survivor.at, "cluster", "health").returncode == 0)
+        for member in cluster.members:
+            member.stop()
+        run(CLI, "raft", "recover", "--data", f"{survivor.data}/data", "--yes")
+        survivor.start()
+        for member in lost:
+            use(member, "new/data", "new/a")
+            member.begin()
+        for member in lost:
+            assert member.process.wait(WAIT_S) != 0 and "knows this node with other disks" in member.logged()
+        retry(survivor.at, "topic", "create", "later", "-r", "1")
+        for member in lost:
+            for name in "data", "a":
+                Path(member.data, "new", name, "new-disk").touch()
+            member.start()
+        until(lambda: attempt(survivor.at, "raft", "status", "-o", "csv").stdout.count(",voter,") == len(lost))
+
+
 @contextlib.contextmanager
 def only_copy_on_node_1(replicas, target=None):
     """Node 3 misses the records, and any reassignment. Node 1 is then killed. Also yields the partitions on its second disk."""
@@ -421,6 +446,7 @@ def main():
             tests.test(test, node)
     tests.test(the_object_store_keeps_what_an_offline_disk_had)
     tests.test(a_cluster_node_loses_its_metadata_disk)
+    tests.test(refused_disks_get_no_vote_in_a_rebuilt_quorum)
     tests.test(the_only_copy_outlives_the_metadata_disk)
     for at_first, replicas in ([1, 3], [1, 3]), ([1, 2, 3], [1, 2, 3]), ([1], [1, 2, 3]):
         tests.test(an_older_copy_beside_a_new_metadata_disk_does_not_vote, at_first, replicas)
