@@ -6,6 +6,7 @@
 #include "broker/partition/partition_internal.h"
 
 #include "base/log.h"
+#include "broker/controller/registration.h"
 #include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/partition/maintenance.h"
@@ -61,6 +62,7 @@ int32_t partition_forced_term(const struct partition *p)
 bool partition_awaits_recovery(const struct partition *p)
 {
     return !partitions_may_open(p->core, p->core->image) ||
+           (p->core->node->is_restoring && registration_is_awaited(p->core)) ||
            p->replica.role.epoch < partition_forced_term(p);
 }
 

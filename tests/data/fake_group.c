@@ -4,6 +4,7 @@
  *          is a bug.
  */
 #include "broker/controller/controller_call.h"
+#include "broker/controller/registration.h"
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/partition/leader_updates.h"
 #include "broker/partition/near_replica.h"
@@ -216,6 +217,12 @@ int32_t near_replica(const struct partition *p, struct bytes rack, int64_t offse
     (void)rack;
     (void)offset;
     UNREACHABLE();
+}
+
+bool registration_is_awaited(const struct core *c)
+{
+    (void)c;
+    return false;
 }
 
 bool controller_is_elsewhere(const struct core *c)

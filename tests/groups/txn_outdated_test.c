@@ -97,3 +97,24 @@ TEST(an_outdated_commit_is_finished_unless_it_could_end_a_later_transaction)
         txn_rig_end(r);
     }
 }
+
+TEST(a_restore_with_a_quorum_rebuild_repeats_no_old_commit_marker)
+{
+    for (int32_t more = 0; more <= 1; more++) {
+        struct txn_rig *r = txn_rig_new(arena);
+
+        r->end_version = OLD_END_VERSION;
+        r->rebuilds = 1;
+        fake_restart(r->host);
+        struct txn_given p = open_transaction(r);
+
+        CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+        r->rebuilds += more;
+        go_back(r, TXN_BEFORE_RESTORE);
+        if (more == 0) {
+            check_markers(r, true, p.epoch);
+        }
+        check_markers(r, false, TXN_EPOCH_MAX);
+        txn_rig_end(r);
+    }
+}

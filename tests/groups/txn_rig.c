@@ -38,7 +38,8 @@ static void start(struct fake_host *h, const struct coordinator_host *base)
                              .mark = mark,
                              .forget = forget,
                              .forced_term = r->forced_term,
-                             .restored_ms = r->restored_ms};
+                             .restored_ms = r->restored_ms,
+                             .rebuilds = r->rebuilds};
 
     CHECK_OK(txns_new(&host, 0, &r->txns));
     for (int32_t i = 0; i < h->batch_count; i++) {

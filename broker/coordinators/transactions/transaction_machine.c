@@ -16,6 +16,7 @@
 #include "broker/coordinators/transactions/marker_sender.h"
 #include "broker/core/node.h"
 #include "broker/peers/peer_history.h"
+#include "broker/peers/quorum_term.h"
 
 /* The machine's state. */
 struct hosted_txns {
@@ -68,13 +69,14 @@ void transaction_machines_resume(struct core *c)
 
 static enum err create(struct machine *m, void **state)
 {
-    const struct peer_history *history = machine_core(m)->node->history;
+    const struct node *n = machine_core(m)->node;
     const struct txns_host host = {.base = coordinator_host_of(m),
                                    .mark = mark,
                                    .forget = forget,
                                    .holds_commits = holds_commits,
                                    .forced_term = machine_forced_term(m),
-                                   .restored_ms = history == NULL ? 0 : history->restored_ms};
+                                   .restored_ms = n->history == NULL ? 0 : n->history->restored_ms,
+                                   .rebuilds = (int32_t)quorum_generation(n->quorum_term)};
     struct hosted_txns *h = mem_zalloc(1, sizeof(*h));
 
     if (h == NULL) {

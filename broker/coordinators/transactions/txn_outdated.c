@@ -7,18 +7,21 @@
  *          needs no record, because each load derives it again.
  * OPEN     An open transaction is aborted. Partitions that the record does not list need `weir txn abort --hanging`.
  * COMMIT   A recorded commit is finished first if its markers bump the epoch, because they cannot end a later transaction. Other
- *          commits are finished only after a restore, since a backup of stopped nodes is consistent.
+ *          commits are finished only after a restore of copies from one moment, which is a restore without a quorum rebuild.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 
 #include "base/log.h"
 
-enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch)
+enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch, int32_t rebuilds)
 {
     if (t->host.forced_term > 0 && batch->leader_epoch < t->host.forced_term) {
         return TXN_BEFORE_RECOVERY;
     }
-    return batch->max_timestamp < t->host.restored_ms ? TXN_BEFORE_RESTORE : TXN_CURRENT;
+    if (batch->max_timestamp >= t->host.restored_ms) {
+        return TXN_CURRENT;
+    }
+    return rebuilds == t->host.rebuilds ? TXN_BEFORE_RESTORE : TXN_BEFORE_RECOVERY;
 }
 
 static void fence(struct txn *one)

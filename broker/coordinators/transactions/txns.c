@@ -16,7 +16,7 @@ enum {
     KIND_BYTES = 2,
     VALUE_VERSION = 1,
     VALUE_VERSION_MAX = 1,
-    HEADERS_MAX = 3
+    HEADERS_MAX = 4
 };
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
@@ -24,6 +24,8 @@ enum {
 #define LAST_EPOCH_HEADER BYTES("weir.last.epoch")
 /* Likewise for txn.abort_free_epoch, unless that is 0. */
 #define ABORT_FREE_HEADER BYTES("weir.abort.free.epoch")
+/* Likewise for txns_host.rebuilds. */
+#define REBUILDS_HEADER BYTES("weir.rebuilds")
 
 /* ---- open transactions ---- */
 
@@ -258,6 +260,10 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         headers[record.header_count++] =
             (struct record_header){ABORT_FREE_HEADER, arena_format(a, "%d", one->abort_free_epoch)};
     }
+    if (t->host.rebuilds > 0) {
+        headers[record.header_count++] =
+            (struct record_header){REBUILDS_HEADER, arena_format(a, "%d", t->host.rebuilds)};
+    }
     return coordinator_write(&t->base, one == NULL ? NULL : &one->subject, &record);
 }
 
@@ -309,7 +315,8 @@ static int32_t header_epoch(struct bytes headers, struct bytes key, int32_t max)
     return TXN_NO_EPOCH;
 }
 
-static enum err load_record(struct txns *t, const struct record *r, enum txn_age age)
+static enum err load_record(struct txns *t, const struct batch_header *batch,
+                            const struct record *r)
 {
     struct arena *a = &t->base.scratch;
     struct transaction_log_key key;
@@ -345,7 +352,7 @@ static enum err load_record(struct txns *t, const struct record *r, enum txn_age
         value.producer_epoch = TXN_EPOCH_MAX; /* older versions let the last epoch overflow */
     }
     TRY(apply(t, key.transactional_id, &value, &one));
-    one->age = age;
+    one->age = txn_age_of(t, batch, MAX(header_epoch(r->headers, REBUILDS_HEADER, INT32_MAX), 0));
     one->last_epoch = (int16_t)header_epoch(r->headers, LAST_EPOCH_HEADER, TXN_EPOCH_MAX);
     one->abort_free_epoch = MAX(header_epoch(r->headers, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1), 0);
     one->idle_stamp_ms =
@@ -367,7 +374,7 @@ enum err txns_load(struct txns *t, struct bytes batch)
     }
     record_reader_init(&reader, batch_records(batch), header.record_count);
     while ((e = record_next(&reader, &record)) == OK) {
-        e = load_record(t, &record, txn_age_of(t, &header));
+        e = load_record(t, &header, &record);
         arena_reset(&t->base.scratch);
         TRY(e == ERR_MALFORMED || e == ERR_LIMIT ? ERR_CORRUPT : e);
     }

@@ -51,6 +51,7 @@ struct txns_host {
     /* Records from before this leader epoch or this wall-clock time may be outdated (txn_outdated.c). 0: none are. */
     int32_t forced_term;
     int64_t restored_ms;
+    int32_t rebuilds; /* of the metadata quorum, so far */
 };
 
 /* Creates a coordinator. `host` is copied. `partition` is the partition of __transaction_state, for log lines. May return

@@ -30,7 +30,7 @@ enum {
         2, /* from this client_transaction_version on, EndTxn bumps the epoch (KIP-890) */
 };
 
-/* Whether the log may have lost records after an id's last one. */
+/* Whether the log may have lost records after an id's last one. A restore of copies from different moments counts as a recovery. */
 enum txn_age { TXN_CURRENT, TXN_BEFORE_RESTORE, TXN_BEFORE_RECOVERY };
 
 struct txn {
@@ -131,7 +131,8 @@ void txn_abort(struct txns *t, struct txn *one, bool may_recover);
 
 /* ---- txn_outdated.c ---- */
 
-enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch);
+/* `rebuilds` is txns_host.rebuilds from when the record was written. */
+enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch, int32_t rebuilds);
 /* Replaces txn_changed() at the end of the load, for an id that is not TXN_CURRENT. */
 void txn_outdated_loaded(struct txns *t, struct txn *one);
 /* Fences such an id, and aborts whatever is open in the partitions of its transaction. Call it inside an operation. */
