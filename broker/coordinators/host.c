@@ -2,7 +2,7 @@
  * tests and the simulator can run them in isolation.
  *
  * OWNER    The partition's core.
- * FAILURE  A failed or lost append makes the machine reload from the log (broker/partition/machine.c).
+ * FAILURE  A failed or lost append makes the machine reload from the log (broker/partition/machine_load.c).
  */
 #include "broker/coordinators/host.h"
 

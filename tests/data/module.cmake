@@ -3,7 +3,8 @@
 # The broker's own files are compiled once more: linking its library would bring the real log along.
 file(GLOB data_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/data/*.c)
 set(data_tested core/fetch_memory core/memory_held core/memory_reserve core/request replica/replica replica/room_queue
-    partition/append partition/fetch_part partition/fetch_session partition/fetch_wait partition/machine partition/marker partition/marker_call
+    partition/append partition/fetch_part partition/fetch_session partition/fetch_wait partition/machine partition/machine_load
+    partition/marker partition/marker_call
     partition/partition_read partition/remote_log partition/remote_cache partition/remote_download partition/remote_memory partition/remote_search
     security/quota_buckets ../storage/remote_object
     partition/backup_hold partition/copy_guard partition/cursor_owners partition/mirror_access partition/partition_events partition/partition_reconcile
