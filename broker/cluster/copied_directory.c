@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/history_file.h"
+#include "broker/core/clock_file.h"
 #include "broker/image/cluster_identity.h"
 
 #include <stdio.h>
@@ -81,8 +82,22 @@ bool copied_directory_gets_new_id(const struct copied_directory *d)
     return strcmp(d->found.cluster_id, d->planned.cluster_id) != 0;
 }
 
+/* A restore must sort after everything in the copy, even if this machine's clock is behind. A snapshot can be newer than its saved time. */
+static enum err time_of_restore(const struct copied_directory *d, int64_t *out)
+{
+    const int64_t now_ms = env_wall_ms(d->env);
+    int64_t saved_ms;
+
+    TRY(clock_file_read(d->env, d->path, &saved_ms));
+    *out = now_ms >= saved_ms ? now_ms : saved_ms + CLOCK_SAVE_MS;
+    return OK;
+}
+
 static enum err mark_restoring(const struct copied_directory *d)
 {
+    int64_t restored_ms;
+
+    TRY(time_of_restore(d, &restored_ms));
     struct history_file *f = mem_alloc(sizeof(*f));
 
     if (f == NULL) {
@@ -91,7 +106,7 @@ static enum err mark_restoring(const struct copied_directory *d)
     enum err e = history_file_read(d->env, d->path, (uint32_t)d->found.starts, f);
 
     f->state = HISTORY_RESTORING;
-    f->restored_ms = env_wall_ms(d->env);
+    f->restored_ms = MAX(restored_ms, f->restored_ms + 1);
     e = e == OK ? history_file_write(d->env, d->path, f) : e;
     mem_free(f);
     return e;

@@ -55,15 +55,16 @@ static bool parse(struct bytes line, int first, int64_t values[FIELDS])
 }
 
 /* Reads the named file. On any error (such as ERR_NOT_FOUND or ERR_MALFORMED) all values are set to 0. */
-static enum err load(const struct node *n, const char *name, int first, int64_t values[FIELDS])
+static enum err load(struct env *env, const char *data_dir, const char *name, int first,
+                     int64_t values[FIELDS])
 {
     char text[LINE_BYTES_MAX];
     size_t len;
-    enum err e = small_file_read(n->env, n->data_dir, name, text, sizeof(text), &len);
+    enum err e = small_file_read(env, data_dir, name, text, sizeof(text), &len);
 
     if (e == OK && !parse((struct bytes){(const uint8_t *)text, len}, first, values)) {
         log_warn("a clock file is damaged; existing data may expire later than configured",
-                 "path=%s/%s", n->data_dir, name);
+                 "path=%s/%s", data_dir, name);
         e = ERR_MALFORMED;
     }
     if (e != OK) {
@@ -118,15 +119,24 @@ static void save(struct timer *t)
     env_job_submit(n->env, n->slow_lane, &f->job.job);
 }
 
+enum err clock_file_read(struct env *env, const char *data_dir, int64_t *accepted_ms)
+{
+    int64_t values[FIELDS];
+    const enum err e = load(env, data_dir, "clock", ACCEPTED, values);
+
+    *accepted_ms = values[ACCEPTED];
+    return e == ERR_NOT_FOUND || e == ERR_MALFORMED ? OK : e;
+}
+
 enum err clock_file_open(struct core *core_0)
 {
     struct node *n = core_0->node;
     struct clock_file *f = &n->clock;
     int64_t old[FIELDS], values[FIELDS];
 
-    enum err e = load(n, "age", AGE, old);
+    enum err e = load(n->env, n->data_dir, "age", AGE, old);
     TRY(e == ERR_NOT_FOUND || e == ERR_MALFORMED ? OK : e);
-    e = load(n, "clock", ACCEPTED, values);
+    e = load(n->env, n->data_dir, "clock", ACCEPTED, values);
     TRY(e == ERR_NOT_FOUND || e == ERR_MALFORMED ? OK : e);
 
     uint64_t now_us = env_now_us(n->env);

@@ -25,6 +25,8 @@ struct clock_file {
     enum err err;
 };
 
+/* Blocks. Reads the last saved time of a stopped node, or 0 if the file is missing or corrupt. Returns disk errors. */
+enum err clock_file_read(struct env *env, const char *data_dir, int64_t *accepted_ms);
 /* Blocks. Reads the file, and then saves it every CLOCK_SAVE_MS. Call it at startup, on core 0, before the stores are created. A
  * corrupt file only logs a warning; disk errors are returned. */
 enum err clock_file_open(struct core *core_0);

@@ -43,8 +43,8 @@ struct history_runs {
 struct peer_history {
     struct history_runs earlier;
     struct history_sightings at_startup;
-    /* Wall-clock time of the last restore or fork; 0: none. A node that was left empty learns it from the hellos of the other nodes,
-     * because it copies their old logs. Only core 0 changes this field. */
+    /* Wall-clock time of the last restore or fork; 0: none. Each restore raises it, whatever the clock says. A node that was left empty
+     * learns it from the hellos of the other nodes, because it copies their old logs. Only core 0 changes this field. */
     _Atomic int64_t restored_ms;
     /* True if the directory was restored, forked or detected as a copy, and the node has not fully rejoined. Only core 0 changes this
      * field. */

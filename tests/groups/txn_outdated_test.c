@@ -11,11 +11,11 @@ static struct txn_given open_transaction(struct txn_rig *r)
     return p;
 }
 
-/* The clock of the machine that restores is ahead. */
+/* The clock of the machine that restores is behind. */
 static void go_back(struct txn_rig *r, enum txn_age age)
 {
     r->forced_term = age == TXN_BEFORE_RECOVERY ? 1000 : 0;
-    r->restored_ms = age == TXN_BEFORE_RESTORE ? txns_wall_ms(r->txns) + HOUR_MS : 0;
+    r->restored_ms = age == TXN_BEFORE_RESTORE ? txns_wall_ms(r->txns) - HOUR_MS : 0;
     fake_restart(r->host);
 }
 
@@ -53,6 +53,45 @@ TEST(an_outdated_idle_id_is_replaced_once)
     p = check_replaced(r, p);
     fake_restart(r->host);
     CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_NONE);
+    txn_rig_end(r);
+}
+
+TEST(a_running_coordinator_notes_a_restore_that_its_node_learns_of)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+
+    r->restored_ms = txns_wall_ms(r->txns) + HOUR_MS;
+    const struct txn_given p = txn_init(r, "id");
+
+    fake_restart(r->host);
+    CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_NONE);
+    txn_rig_end(r);
+}
+
+/* Renames the header in each stored record, as if an older version had written them. */
+static void drop_restored_headers(const struct txn_rig *r)
+{
+    for (int32_t i = 0; i < r->host->batch_count; i++) {
+        const struct bytes batch = r->host->batches[i].bytes, key = BYTES("weir.restored");
+        uint8_t *at = memmem(batch.at, batch.len, key.at, key.len);
+
+        CHECK(at != NULL);
+        *at = 'x';
+    }
+}
+
+TEST(a_record_of_an_older_version_is_outdated_if_its_time_precedes_the_restore)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    const struct txn_given p = txn_init(r, "id");
+
+    drop_restored_headers(r);
+    r->restored_ms = txns_wall_ms(r->txns) - HOUR_MS;
+    fake_restart(r->host);
+    CHECK_EQ(txn_verify(r, "id", p, "t", 1), KAFKA_TRANSACTION_ABORTABLE);
+    r->restored_ms = txns_wall_ms(r->txns) + HOUR_MS;
+    fake_restart(r->host);
+    (void)check_replaced(r, p);
     txn_rig_end(r);
 }
 

@@ -31,14 +31,19 @@ static void forget(void *context, struct txn_marking *m)
     r->marker_sender_count = kept;
 }
 
+static int64_t restored_ms(void *context)
+{
+    return rig_of(context)->restored_ms;
+}
+
 static void start(struct fake_host *h, const struct coordinator_host *base)
 {
     struct txn_rig *r = rig_of(h);
     struct txns_host host = {.base = *base,
                              .mark = mark,
                              .forget = forget,
+                             .restored_ms = restored_ms,
                              .forced_term = r->forced_term,
-                             .restored_ms = r->restored_ms,
                              .rebuilds = r->rebuilds};
 
     CHECK_OK(txns_new(&host, 0, &r->txns));

@@ -28,7 +28,7 @@ struct txn_rig {
     int marker_sender_count;
     txn_operation *add;  /* txn_add_partitions or txn_add_for_batch */
     int16_t end_version; /* EndTxn version; from 5, each end bumps the epoch */
-    /* As in struct txns_host, from the next restart on. */
+    /* As in struct txns_host. The first two take effect at the next restart. */
     int32_t forced_term, rebuilds;
     int64_t restored_ms;
 };

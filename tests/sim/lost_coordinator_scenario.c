@@ -1,10 +1,11 @@
-/* tests/sim/lost_coordinator_scenario.c: __transaction_state is recovered by force from a replica that was behind, while the partitions
- * of the transactions lose nothing. The producer uses either transaction version, and restarts only after an error.
+/* tests/sim/lost_coordinator_scenario.c: __transaction_state goes back in time, by a forced recovery from a replica that was behind, or by
+ * a restore of the whole cluster. The producer uses either transaction version, and restarts only after an error.
  *
  * CHECKED  No record is visible unless its producer requested the commit, and no producer id and epoch are issued twice.
- *          An acknowledged commit is whole, unless the coordinator was lost before the next transaction began.
+ *          An acknowledged commit is whole, unless the coordinator was lost before the next transaction began, or the backup is older.
  *          After one restart, the producer gets no further error.
  */
+#include "broker/partition/machine.h"
 #include "protocol/election_type.h"
 #include "schema/add_partitions_to_txn.h"
 #include "schema/elect_leaders.h"
@@ -12,7 +13,9 @@
 #include "schema/find_coordinator.h"
 #include "schema/init_producer_id.h"
 #include "schema/write_txn_markers.h"
+#include "tests/sim/command.h"
 #include "tests/sim/script_records.h"
+#include "tests/sim/sim_disk_copy.h"
 #include "tests/sim/takeover_stage.h"
 
 #define TOPIC "orders"
@@ -30,6 +33,7 @@ enum {
     TRANSACTION_TIMEOUT_MS = 600 * 1000,
     TRIES = 600,
     RETRY_US = 100 * 1000,
+    MINUTE_MS = 60 * 1000,
 };
 
 struct model {
@@ -256,6 +260,75 @@ static void lose_coordinator(struct model *m)
     run_producer(m);
 }
 
+static void copy_disks(struct model *m, const char *from, const char *to)
+{
+    for (int i = 0; i < BROKERS; i++) {
+        struct sim_disk *disk = sim_node_disk(m->stage.brokers[i].machine);
+
+        sim_disk_copy(disk, from, disk, to);
+    }
+}
+
+/* The clocks jump to just before the snapshot's last record, to before the time that its nodes have saved, or ahead. */
+static void restore_snapshot(struct model *m)
+{
+    static const int64_t jumps_ms[] = {-MINUTE_MS / 2, -24 * 60 * MINUTE_MS, 30 * MINUTE_MS};
+    const int64_t jump_ms = jumps_ms[below(m, COUNT_OF(jumps_ms))];
+
+    m->producer.timestamp_ms = 1; /* brokers refuse records that are ahead of their clocks */
+    for (int i = 0; i < BROKERS; i++) {
+        takeover_power_off(&m->stage, i);
+    }
+    promises_free(m->stage.promises);
+    m->stage.promises = promises_new();
+    copy_disks(m, "/backup", "/data0");
+    for (int i = 0; i < BROKERS; i++) {
+        const struct command how = {.machine = m->stage.brokers[i].machine,
+                                    .arena = m->stage.run->arena};
+
+        sim_node_wall_jump(how.machine, jump_ms);
+        SCENARIO_CHECK(command_run(&how, "cluster restore --yes -d /data0").status == 0,
+                       "the directory is not restored");
+    }
+}
+
+/* Without a controller, the node cannot know whether the quorum was rebuilt, which decides how a recorded commit ends. */
+static void start_coordinator_first(struct model *m)
+{
+    takeover_power_on(&m->stage, SURVIVOR);
+    script_sleep(m->client, 3 * (uint64_t)SCRIPT_TRY_US);
+    const struct partition *p = script_replica(m->client, SURVIVOR, STATE, 0);
+
+    SCENARIO_CHECK(p == NULL || !machine_is_active(p->machine),
+                   "a restored coordinator runs before its node has registered");
+    for (int i = 1; i < BROKERS; i++) {
+        takeover_power_on(&m->stage, (SURVIVOR + i) % BROKERS);
+    }
+}
+
+static void lose_cluster(struct model *m)
+{
+    script_sleep(m->client, (uint64_t)MINUTE_MS * US_PER_MS);
+    require(m, try_restart);
+    run_producer(m);
+    const int open = m->current;
+    const int64_t old_id = m->producer.id;
+
+    copy_disks(m, "/data0", "/backup");
+    run_producer(m);
+    restore_snapshot(m);
+    for (int i = open; i <= m->current; i++) {
+        m->transactions[i].must_be_whole = false;
+    }
+    m->may_be_fenced = true;
+    start_coordinator_first(m);
+    run_producer(m);
+    require(m, try_restart);
+    SCENARIO_CHECK(m->producer.id != old_id, "a producer id survives the restore");
+    cluster_stage_power_cut(&m->stage, script_leader(m->client, STATE, 0));
+    run_producer(m);
+}
+
 /* Does what `weir txn abort --hanging` does. A marker for a transaction that has ended changes nothing. */
 static void abort_hanging(struct model *m, const struct modelled_transaction *t, int32_t partition)
 {
@@ -305,9 +378,12 @@ static void check_transactions(struct model *m)
     }
 }
 
-SCENARIO(a_recovered_coordinator_commits_no_other_records, SIM_FEW_SEEDS)
+static void run_model(struct scenario_run *run, const struct script_topic *state,
+                      void (*lose)(struct model *m))
 {
-    static const char *const settings[] = {"transaction.state.log.num.partitions", "1", NULL};
+    const char *const settings[] = {"transaction.state.log.num.partitions", "1",
+                                    "transaction.state.log.replication.factor",
+                                    state->replicas == 1 ? "1" : "3", NULL};
     struct model *m = ARENA_NEW(run->arena, struct model);
 
     *m = (struct model){.stage = {.run = run, .count = BROKERS, .settings = settings},
@@ -319,13 +395,26 @@ SCENARIO(a_recovered_coordinator_commits_no_other_records, SIM_FEW_SEEDS)
     }
     script_create(m->client, &(struct script_topic){TOPIC, PARTITIONS, {DATA_BROKER}, 1, {NULL}});
     require(m, try_find_coordinator);
-    script_reassign(m->client, &(struct script_topic){STATE, 1, {0, 1, SURVIVOR}, 3, {NULL}});
+    script_reassign(m->client, state);
     require(m, try_restart);
     for (int i = 0; i < RECOVERIES; i++) {
-        lose_coordinator(m);
+        lose(m);
     }
     require(m, try_restart);
     check_transactions(m);
     cluster_stage_check(&m->stage);
     script_client_end(m->client);
+}
+
+SCENARIO(a_recovered_coordinator_commits_no_other_records, SIM_FEW_SEEDS)
+{
+    run_model(run, &(struct script_topic){STATE, 1, {0, 1, SURVIVOR}, 3, {NULL}}, lose_coordinator);
+}
+
+SCENARIO(a_restored_coordinator_fences_its_producers_under_any_clock, SIM_FEW_SEEDS)
+{
+    const int32_t replicas = run->seed % 2 == 0 ? 3 : 1;
+
+    run_model(run, &(struct script_topic){STATE, 1, {SURVIVOR, 0, 1}, replicas, {NULL}},
+              lose_cluster);
 }

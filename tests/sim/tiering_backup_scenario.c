@@ -241,6 +241,7 @@ static void check_waits_only_once(struct stage *s)
 
 SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
 {
+    enum { DAY_MS = 24 * 3600 * 1000 };
     struct stage *s = begin_with_heartbeats(run, run->seed / 2 % 2 == 0 ? 1 : 3);
 
     back_up(s);
@@ -253,9 +254,12 @@ SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
     for (int i = 0; i < s->cluster.count; i++) {
         const struct command offline = {.machine = s->cluster.brokers[i].machine,
                                         .arena = run->arena};
+        const int64_t behind_ms = run->seed % 3 == 1 ? DAY_MS : 0;
 
+        sim_node_wall_jump(offline.machine, -behind_ms);
         SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
                        "the directory is not restored");
+        sim_node_wall_jump(offline.machine, behind_ms);
         power_on(s, i);
     }
     check_waits_for_store(s);

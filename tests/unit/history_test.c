@@ -1,4 +1,5 @@
 /* tests/unit/history_test.c: histories and their file, and the preparation of copied directories. */
+#include "base/durable_file.h"
 #include "broker/cluster/copied_directory.h"
 #include "broker/cluster/history_file.h"
 #include "broker/image/cluster_identity.h"
@@ -114,5 +115,20 @@ TEST(a_fork_changes_the_cluster_id_once_for_each_name)
     cluster_id_of_fork(BYTES("two"), BYTES("drill"), b);
     CHECK(strcmp(a, b) != 0 && cluster_id_is_fork(bytes_of(a)) &&
           !cluster_id_is_fork(BYTES("fork-lift")));
+    sim_free(sim);
+}
+
+TEST(a_restore_is_refused_if_the_clock_file_is_unreadable)
+{
+    struct sim *sim = sim_new(1, NULL);
+    struct sim_node *machine = machine_with_directory(sim);
+    struct copied_directory d;
+
+    CHECK_OK(small_file_write(sim_node_env(machine), "/data", "clock", BYTES("damaged")));
+    CHECK_OK(copied_directory_open(sim_node_env(machine), "/data", BYTES(""), &d));
+    CHECK_OK(copied_directory_commit(&d));
+    CHECK(sim_disk_bad_sector(sim_node_disk(machine), "/data/clock", 0, 1));
+    CHECK_EQ(copied_directory_commit(&d), ERR_IO);
+    copied_directory_close(&d);
     sim_free(sim);
 }

@@ -56,6 +56,13 @@ static bool holds_commits(void *context)
     return machine_core(context)->commits_held_until_us != 0;
 }
 
+static int64_t restored_ms(void *context)
+{
+    const struct peer_history *history = machine_core(context)->node->history;
+
+    return history == NULL ? 0 : history->restored_ms;
+}
+
 void transaction_machines_resume(struct core *c)
 {
     for (const struct machine *m = NULL; (m = machine_next(c, &transaction_machine, m)) != NULL;) {
@@ -74,8 +81,8 @@ static enum err create(struct machine *m, void **state)
                                    .mark = mark,
                                    .forget = forget,
                                    .holds_commits = holds_commits,
+                                   .restored_ms = restored_ms,
                                    .forced_term = machine_forced_term(m),
-                                   .restored_ms = n->history == NULL ? 0 : n->history->restored_ms,
                                    .rebuilds = (int32_t)quorum_generation(n->quorum_term)};
     struct hosted_txns *h = mem_zalloc(1, sizeof(*h));
 

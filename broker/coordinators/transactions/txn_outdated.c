@@ -13,15 +13,15 @@
 
 #include "base/log.h"
 
-enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch, int32_t rebuilds)
+enum txn_age txn_age_of(const struct txns *t, struct txn_origin origin)
 {
-    if (t->host.forced_term > 0 && batch->leader_epoch < t->host.forced_term) {
+    if (t->host.forced_term > 0 && origin.leader_epoch < t->host.forced_term) {
         return TXN_BEFORE_RECOVERY;
     }
-    if (batch->max_timestamp >= t->host.restored_ms) {
+    if (origin.restored_ms >= t->host.restored_ms(t->host.base.context)) {
         return TXN_CURRENT;
     }
-    return rebuilds == t->host.rebuilds ? TXN_BEFORE_RESTORE : TXN_BEFORE_RECOVERY;
+    return origin.rebuilds == t->host.rebuilds ? TXN_BEFORE_RESTORE : TXN_BEFORE_RECOVERY;
 }
 
 static void fence(struct txn *one)

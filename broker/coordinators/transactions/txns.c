@@ -16,7 +16,7 @@ enum {
     KIND_BYTES = 2,
     VALUE_VERSION = 1,
     VALUE_VERSION_MAX = 1,
-    HEADERS_MAX = 4
+    HEADERS_MAX = 5
 };
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
@@ -26,6 +26,8 @@ enum {
 #define ABORT_FREE_HEADER BYTES("weir.abort.free.epoch")
 /* Likewise for txns_host.rebuilds. */
 #define REBUILDS_HEADER BYTES("weir.rebuilds")
+/* Stores txns_host.restored_ms, even if that is 0, because a missing header identifies a record of an older version. */
+#define RESTORED_HEADER BYTES("weir.restored")
 
 /* ---- open transactions ---- */
 
@@ -240,16 +242,17 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
 {
     struct arena *a = &t->base.scratch;
     struct record_header headers[HEADERS_MAX] = {
-        coordinator_stamp_header(&t->base, txns_stamp_ms(t))};
+        coordinator_stamp_header(&t->base, txns_stamp_ms(t)),
+        {RESTORED_HEADER, arena_format(a, "%" PRId64, t->host.restored_ms(t->host.base.context))}};
     struct batch_builder_record record = {
-        .timestamp_ms = MAX(txns_wall_ms(t), t->host.restored_ms), /* see txn_age_of() */
+        .timestamp_ms = txns_wall_ms(t),
         .key = coordinator_encode(a, &transaction_log_key_message, KIND_TRANSACTION, 0,
                                   &(struct transaction_log_key){.transactional_id = id}),
         .value = value == NULL ? BYTES_NULL
                                : coordinator_encode(a, &transaction_log_value_message,
                                                     VALUE_VERSION, VALUE_VERSION, value),
         .headers = headers,
-        .header_count = 1,
+        .header_count = 2,
     };
 
     if (one != NULL && one->last_epoch != TXN_NO_EPOCH) {
@@ -300,19 +303,30 @@ static int16_t number_of(struct bytes b)
     return (int16_t)wire_load_u16(b.at);
 }
 
-/* Returns TXN_NO_EPOCH if the header is missing, or not a number from 0 to `max`. */
-static int32_t header_epoch(struct bytes headers, struct bytes key, int32_t max)
+/* Returns `fallback` if the header is missing, or not a number from 0 to `max`. */
+static int64_t header_number(const struct record *r, struct bytes key, int64_t max,
+                             int64_t fallback)
 {
+    struct bytes headers = r->headers;
     struct record_header h;
-    int64_t epoch;
+    int64_t number;
 
     while (record_header_next(&headers, &h)) {
-        if (bytes_equal(h.key, key) && bytes_to_i64(h.value, &epoch) == OK && epoch >= 0 &&
-            epoch <= max) {
-            return (int32_t)epoch;
+        if (bytes_equal(h.key, key) && bytes_to_i64(h.value, &number) == OK && number >= 0 &&
+            number <= max) {
+            return number;
         }
     }
-    return TXN_NO_EPOCH;
+    return fallback;
+}
+
+/* For the records of older versions, only the time shows which restores they follow. */
+static struct txn_origin origin_of(const struct batch_header *batch, const struct record *r)
+{
+    return (struct txn_origin){
+        .leader_epoch = batch->leader_epoch,
+        .restored_ms = header_number(r, RESTORED_HEADER, INT64_MAX, MAX(batch->max_timestamp, 0)),
+        .rebuilds = (int32_t)header_number(r, REBUILDS_HEADER, INT32_MAX, 0)};
 }
 
 static enum err load_record(struct txns *t, const struct batch_header *batch,
@@ -352,9 +366,9 @@ static enum err load_record(struct txns *t, const struct batch_header *batch,
         value.producer_epoch = TXN_EPOCH_MAX; /* older versions let the last epoch overflow */
     }
     TRY(apply(t, key.transactional_id, &value, &one));
-    one->age = txn_age_of(t, batch, MAX(header_epoch(r->headers, REBUILDS_HEADER, INT32_MAX), 0));
-    one->last_epoch = (int16_t)header_epoch(r->headers, LAST_EPOCH_HEADER, TXN_EPOCH_MAX);
-    one->abort_free_epoch = MAX(header_epoch(r->headers, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1), 0);
+    one->age = txn_age_of(t, origin_of(batch, r));
+    one->last_epoch = (int16_t)header_number(r, LAST_EPOCH_HEADER, TXN_EPOCH_MAX, TXN_NO_EPOCH);
+    one->abort_free_epoch = (int32_t)header_number(r, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1, 0);
     one->idle_stamp_ms =
         coordinator_record_stamp(&t->base, r->headers, value.transaction_last_update_timestamp_ms);
     return OK;

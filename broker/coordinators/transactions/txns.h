@@ -48,9 +48,10 @@ struct txns_host {
     void (*forget)(void *context, struct txn_marking *m);
     /* Optional. While it returns true, commits wait for txns_resume_commits(). */
     bool (*holds_commits)(void *context);
-    /* Records from before this leader epoch or this wall-clock time may be outdated (txn_outdated.c). 0: none are. */
+    /* Returns peer_history.restored_ms, which can grow at any time. Records written under a lower value may be outdated. */
+    int64_t (*restored_ms)(void *context);
+    /* Records from before this leader epoch may be outdated (txn_outdated.c). 0: none are. */
     int32_t forced_term;
-    int64_t restored_ms;
     int32_t rebuilds; /* of the metadata quorum, so far */
 };
 

@@ -131,8 +131,13 @@ void txn_abort(struct txns *t, struct txn *one, bool may_recover);
 
 /* ---- txn_outdated.c ---- */
 
-/* `rebuilds` is txns_host.rebuilds from when the record was written. */
-enum txn_age txn_age_of(const struct txns *t, const struct batch_header *batch, int32_t rebuilds);
+/* The leader epoch, and the values of struct txns_host, under which a record was written. */
+struct txn_origin {
+    int32_t leader_epoch, rebuilds;
+    int64_t restored_ms;
+};
+
+enum txn_age txn_age_of(const struct txns *t, struct txn_origin origin);
 /* Replaces txn_changed() at the end of the load, for an id that is not TXN_CURRENT. */
 void txn_outdated_loaded(struct txns *t, struct txn *one);
 /* Fences such an id, and aborts whatever is open in the partitions of its transaction. Call it inside an operation. */
