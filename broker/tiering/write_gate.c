@@ -64,7 +64,7 @@ static struct remote_recoveries latest_recoveries(const struct tiered_log *t)
         .quorum_term = image_allows(c->image, FEATURE_LEVEL_5) ? c->node->quorum_term : 0};
 }
 
-/* A later manifest or upload also proves a comparison. Below feature level 5, the map has no other proof. */
+/* A later upload also proves a comparison. Below feature level 5 the map cannot record one, so the time of a manifest must do too. */
 static bool is_known_old(const struct tiered_log *t)
 {
     const struct tiered_session *s = t->session;
@@ -74,7 +74,9 @@ static bool is_known_old(const struct tiered_log *t)
         int32_t epoch = s->list.count == 0 ? 0 : s->list.at[s->list.count - 1].summary.leader_epoch;
 
         checked = s->next.checked;
-        checked.restored_ms = MAX(checked.restored_ms, s->next.revision);
+        if (!image_allows(t->partition->core->image, FEATURE_LEVEL_5)) {
+            checked.restored_ms = MAX(checked.restored_ms, s->next.revision);
+        }
         checked.forced_term = MAX(checked.forced_term, epoch);
     }
     return checked.restored_ms < latest.restored_ms || checked.forced_term < latest.forced_term ||
@@ -89,14 +91,11 @@ bool tiered_gate_awaits_store(const struct tiered_log *t)
 bool tiered_gate_note_checked(struct tiered_log *t)
 {
     const struct core *c = t->partition->core;
-    struct remote_recoveries latest = latest_recoveries(t);
 
     if (!is_known_old(t) || !tiered_log_is_owned(t) || !object_store_exists(c->node)) {
         return false;
     }
-    /* The other replicas' nodes may have been restored a little later. */
-    latest.restored_ms = MAX(latest.restored_ms, c->wall_ms);
-    t->session->next.checked = latest;
+    t->session->next.checked = latest_recoveries(t);
     return true;
 }
 

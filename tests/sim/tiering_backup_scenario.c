@@ -241,7 +241,6 @@ static void check_waits_only_once(struct stage *s)
 
 SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
 {
-    enum { DAY_MS = 24 * 3600 * 1000 };
     struct stage *s = begin_with_heartbeats(run, run->seed / 2 % 2 == 0 ? 1 : 3);
 
     back_up(s);
@@ -254,12 +253,9 @@ SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
     for (int i = 0; i < s->cluster.count; i++) {
         const struct command offline = {.machine = s->cluster.brokers[i].machine,
                                         .arena = run->arena};
-        const int64_t behind_ms = run->seed % 3 == 1 ? DAY_MS : 0;
 
-        sim_node_wall_jump(offline.machine, -behind_ms);
         SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
                        "the directory is not restored");
-        sim_node_wall_jump(offline.machine, behind_ms);
         power_on(s, i);
     }
     check_waits_for_store(s);
@@ -289,6 +285,40 @@ static struct stage *begin_three(struct scenario_run *run, bool is_level_4)
 
     archive(s, 3);
     return s;
+}
+
+/* From level 5 on, this holds even if the directory does not show that the clock is behind. */
+SCENARIO(tiering_node_restored_under_a_slow_clock_waits_for_the_store, SIM_FEW_SEEDS)
+{
+    enum { BEHIND_MS = 24 * 3600 * 1000 };
+    const bool is_level_4 = run->seed % 2 == 0;
+    struct stage *s = begin_three(run, is_level_4);
+
+    back_up(s);
+    archive(s, 3);
+    set_down(s, true);
+    put_back(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        const struct command offline = {.machine = s->cluster.brokers[i].machine,
+                                        .arena = run->arena};
+
+        power_off(s, i);
+        if (!is_level_4) {
+            sim_disk_remove(disk_of(s, i), "/data0/clock");
+        }
+        sim_node_wall_jump(offline.machine, -BEHIND_MS);
+        SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
+                       "the directory is not restored");
+        sim_node_wall_jump(offline.machine, BEHIND_MS);
+    }
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_on(s, i);
+    }
+    check_waits_for_store(s);
+    set_down(s, false);
+    WAIT(s, has_moved(s));
+    tiered_check_records(&s->model, 0);
+    end(s);
 }
 
 SCENARIO(tiering_node_left_empty_in_a_restore_waits_for_the_store, SIM_FEW_SEEDS)
