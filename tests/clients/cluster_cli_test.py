@@ -91,6 +91,7 @@ def the_nodes_are_shown_with_what_they_have(cluster):
     assert [p["partition"] for p in orders] == list(range(PARTITIONS)), orders
     assert all(sorted(p["replicas"]) == sorted(p["isr"]) == ALL for p in orders), orders
     rows_when(cluster.at, "partition", "list", "--unhealthy", fit=lambda found: not found)
+    assert "add --internal" in weir(cluster.at, "partition", "list", "__consumer_offsets")[1]
 
 
 def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):

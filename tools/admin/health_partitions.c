@@ -59,7 +59,8 @@ static const struct {
                        "lost, see 'weir partition recover --dry-run'"},
     [NOT_ELECTED] =
         {"leader", "offline, although a majority of the replicas' nodes is up",
-         "an election takes about a second. If it lasts, check the nodes' disks and network; "
+         "an election takes about a second, but after a restore it needs all replicas: start the "
+         "missing nodes. Otherwise, check the nodes' disks and network; "
          "'weir partition recover --dry-run' shows whether replicas have lost their data"},
     [BELOW_MINIMUM] =
         {"min_isr",

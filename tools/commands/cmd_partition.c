@@ -105,8 +105,14 @@ static void add_topic(struct cli *c, struct cli_table *t,
 {
     bool unhealthy = cli_has(c, CLI_OPT_UNHEALTHY);
 
-    if (!cli_arguments_match(c, topic->name) ||
-        (topic->is_internal && !unhealthy && !cli_has(c, CLI_OPT_INTERNAL))) {
+    if (!cli_arguments_match(c, topic->name)) {
+        return;
+    }
+    if (topic->is_internal && !unhealthy && !cli_has(c, CLI_OPT_INTERNAL)) {
+        if (c->argument_count > 0) {
+            cli_note(c, "%.*s is an internal topic; add --internal to list it",
+                     BYTES_ARG(topic->name));
+        }
         return;
     }
     if (topic->partitions.len > 0) {

@@ -306,6 +306,7 @@ static void explain(const struct recovery *r)
     explain_transactions(r);
     if (r->count > r->planned + r->stuck) {
         (void)fprintf(stderr,
+                      "After a restore, a partition stays 'electing' until all its nodes are up.\n"
                       "If a partition stays 'electing' after a quorum rebuild during an upgrade,\n"
                       "upgrade all running nodes, and then run this command again.\n");
     }
