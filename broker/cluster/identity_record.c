@@ -75,7 +75,8 @@ static void decide(struct metadata *m, struct metadata_change *change)
     const struct cluster_identity_record record = {
         .identity = old != NULL ? old->identity : uuid_draw(c->env),
         .is_after_rebuild = old != NULL ? old->is_after_rebuild : c->node->quorum_term > 0,
-        .cluster_id = image_cluster_id(draft)};
+        .cluster_id = image_cluster_id(draft),
+        .copy_count = image_copy_count(draft)};
 
     metadata_put_record(m, &cluster_identity_record_message, &record);
 }

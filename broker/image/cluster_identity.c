@@ -55,6 +55,13 @@ const struct cluster_identity_record *image_cluster_identity(const struct image 
                : image_record_at(i, RECORDS_CLUSTER_IDENTITY, 0);
 }
 
+int32_t image_copy_count(const struct image *i)
+{
+    const struct cluster_identity_record *r = image_cluster_identity(i);
+
+    return r == NULL ? 0 : r->copy_count;
+}
+
 bool image_is_inherited(const struct image *i)
 {
     const struct cluster_identity_record *r = image_cluster_identity(i);

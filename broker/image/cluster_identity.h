@@ -4,6 +4,8 @@
  *           also stores a random identity (broker/cluster/identity_record.h), which the nodes compare.
  * FORK      `weir cluster fork` changes only the cluster id, to "fork-" and a UUID. Everything else follows from that id, also on nodes
  *           that join the fork later.
+ * COPIES    A cluster that starts from copies of its directories may have gone back in time, even without `weir cluster restore`. The
+ *           controller counts those startups (broker/metadata/id_skip.h), so that transactional producers can be fenced.
  */
 #pragma once
 
@@ -16,6 +18,8 @@ enum { FORK_ID_BYTES = sizeof(FORK_ID_PREFIX) + UUID_TEXT_BYTES };
 
 /* Returns NULL until the cluster has an identity. Lives as long as the image. */
 const struct cluster_identity_record *image_cluster_identity(const struct image *i);
+/* How often the cluster has started from copies that were not marked as restored. */
+int32_t image_copy_count(const struct image *i);
 /* True in a fork until its controller has marked what belongs to the original. Until then it owns nothing outside its own disks. */
 bool image_is_inherited(const struct image *i);
 

@@ -6,6 +6,7 @@
 
 #include "broker/core/node.h"
 #include "broker/image/backup_state.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_reservation.h"
 #include "broker/metadata/metadata_internal.h"
@@ -108,6 +109,28 @@ void metadata_skip_ids(struct metadata *m)
     metadata_skip_schema_ids(m);
     metadata_put_producer_id_floor(m,
                                    producer_id_after_skip(m->core->env, m->producer_id_block_end));
+}
+
+void metadata_count_copy(struct metadata *m)
+{
+    const struct node *n = m->core->node;
+    const struct image *draft = metadata_draft(m);
+    const struct image_broker *self = image_broker_find(draft, n->broker_id);
+    const struct uuid process = cluster_incarnation_id(image_cluster_id(draft), n->incarnation);
+
+    if (n->is_restoring || !image_allows(draft, FEATURE_LEVEL_8) || image_is_inherited(draft) ||
+        (m->core->peers != NULL && self != NULL && uuid_equal(self->incarnation, process))) {
+        return;
+    }
+    const struct cluster_identity_record *old = image_cluster_identity(draft);
+    struct cluster_identity_record record =
+        old != NULL ? *old
+                    : (struct cluster_identity_record){.identity = uuid_draw(m->core->env),
+                                                       .is_after_rebuild = n->quorum_term > 0,
+                                                       .cluster_id = image_cluster_id(draft)};
+
+    record.copy_count++;
+    metadata_put_record(m, &cluster_identity_record_message, &record);
 }
 
 void metadata_require_schema_range(struct metadata *m)

@@ -15,6 +15,9 @@
 /* Makes schema ids and producer ids continue far ahead, and reserves the skipped schema ids.
  * Call it if the cluster's state may be old or a copy. */
 void metadata_skip_ids(struct metadata *m);
+/* Raises image_copy_count() if this node's directory is a copy, unless it is marked as restored or the level is below 8. A node that an
+ * earlier controller has registered has joined a running cluster, and is not counted. Call it only if peer_history.is_on_copy. */
+void metadata_count_copy(struct metadata *m);
 /* Like metadata_skip_ids(), but only for schema ids, and without a reservation. */
 void metadata_skip_schema_ids(struct metadata *m);
 /* Makes schema ids come from a range of this cluster's own, unless they already do. Call it when the cluster gets another cluster's

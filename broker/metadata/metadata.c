@@ -266,6 +266,7 @@ static void decide_skip(struct metadata *m, struct metadata_change *c)
 {
     (void)c;
     metadata_skip_ids(m);
+    metadata_count_copy(m);
 }
 
 /* A restored node skips ids ahead of the first change of each term, because that change may assign one. */

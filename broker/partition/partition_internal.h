@@ -45,5 +45,5 @@ bool partitions_may_open(const struct core *c, const struct image *image);
 /* The leader epoch of the partition's last forced recovery, or 0 if it had none. */
 int32_t partition_forced_term(const struct partition *p);
 /* True if a forced recovery may have yet to reach this replica. A change of disks is one, and a sole replica serves before that
- * change is registered. Likewise, a restored node knows of a quorum rebuild only once it has registered. */
+ * change is registered. Likewise, a node on a copy knows of a quorum rebuild, and image_copy_count(), only once it has registered. */
 bool partition_awaits_recovery(const struct partition *p);

@@ -12,6 +12,7 @@
 #include "broker/partition/maintenance.h"
 #include "broker/partition/returned_disk.h"
 #include "broker/partition/traffic.h"
+#include "broker/peers/peer_history.h"
 #include "broker/registry/validation/rejections.h"
 
 enum { RETRY_US = 1000 * 1000 };
@@ -59,10 +60,18 @@ int32_t partition_forced_term(const struct partition *p)
                : 0;
 }
 
+/* A single node does not register, so it waits until it has counted the copy itself. */
+static bool awaits_news_of_restore(const struct core *c)
+{
+    const struct node *n = c->node;
+
+    return n->history != NULL && n->history->is_on_copy &&
+           (c->peers != NULL ? registration_is_awaited(c) : !n->is_restoring);
+}
+
 bool partition_awaits_recovery(const struct partition *p)
 {
-    return !partitions_may_open(p->core, p->core->image) ||
-           (p->core->node->is_restoring && registration_is_awaited(p->core)) ||
+    return !partitions_may_open(p->core, p->core->image) || awaits_news_of_restore(p->core) ||
            p->replica.role.epoch < partition_forced_term(p);
 }
 

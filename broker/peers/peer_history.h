@@ -48,7 +48,7 @@ struct peer_history {
     _Atomic int64_t restored_ms;
     /* True if the directory was restored, forked or detected as a copy, and the node has not fully rejoined. Only core 0 changes this
      * field. */
-    bool is_on_copy;
+    _Atomic bool is_on_copy;
 };
 
 void history_mark_write(struct wire_writer *w, struct history_mark mark);

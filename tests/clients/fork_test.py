@@ -4,7 +4,7 @@ import pathlib
 import shutil
 import tempfile
 
-from ask import Client
+from ask import Client, accept, patiently
 from cli import NOT_FOUND, REFUSED, USAGE, attempt, rows, weir
 from node import Node, Tests, run, until
 
@@ -18,9 +18,12 @@ def upload(node, topic, record, end):
     until(lambda: rows(node.at, "topic", "describe", topic)[0]["partitions"][0]["remote"]["local_start"] == end)
 
 
-def producer_id(node):
+def producer_id(node, transactional_id=None):
     with Client(node.at) as client:
-        return client.call("init_producer_id", 0, transactional_id=None, transaction_timeout_ms=1000)["producer_id"]
+        if transactional_id:
+            client.call("find_coordinator", 1, key=transactional_id, key_type=1)
+        request = {"transactional_id": transactional_id, "transaction_timeout_ms": 1000}
+        return patiently(lambda: accept(client.call("init_producer_id", 0, **request), "InitProducerId"))["producer_id"]
 
 
 def a_fork_only_reads_the_originals_objects(store):
@@ -88,15 +91,17 @@ def a_restore_skips_ids_once(node):
     assert SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
 
 
-def a_copy_skips_ids_once_without_a_command(node, copy_file=shutil.copy2):
+def a_copy_skips_ids_and_fences_once_without_a_command(node, copy_file=shutil.copy2):
     before, data = producer_id(node), f"{node.data}/data"
+    fenced = producer_id(node, "writer")
     node.stop()
     shutil.move(data, f"{data}.old")
     shutil.copytree(f"{data}.old", data, copy_function=copy_file)
     shutil.rmtree(f"{data}.old")
-    first = producer_id(node.start())
+    successor, first = producer_id(node.start(), "writer"), producer_id(node)
     node.stop()
     assert before + SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
+    assert fenced != successor == producer_id(node, "writer")
 
 
 tests = Tests()
@@ -106,9 +111,9 @@ tests.test(commands_do_not_follow_a_fork_to_the_original)
 with Node() as single:
     tests.test(mistakes_are_refused, single)
     tests.test(a_restore_skips_ids_once, single)
-    tests.test(a_copy_skips_ids_once_without_a_command, single, shutil.copy)
+    tests.test(a_copy_skips_ids_and_fences_once_without_a_command, single, shutil.copy)
     if int(run("stat", "-c", "%W", single.data)) > 0:
-        tests.test(a_copy_skips_ids_once_without_a_command, single)
+        tests.test(a_copy_skips_ids_and_fences_once_without_a_command, single)
     else:
         tests.skip("a copy skips ids", "the file system has no creation times")
 tests.end()

@@ -269,11 +269,13 @@ static void copy_disks(struct model *m, const char *from, const char *to)
     }
 }
 
-/* The clocks jump to just before the snapshot's last record, to before the time that its nodes have saved, or ahead. */
+/* The clocks jump to just before the snapshot's last record, to before the time that its nodes have saved, or ahead. The operator
+ * may forget the command, and then the file times show the copy. */
 static void restore_snapshot(struct model *m)
 {
     static const int64_t jumps_ms[] = {-MINUTE_MS / 2, -24 * 60 * MINUTE_MS, 30 * MINUTE_MS};
     const int64_t jump_ms = jumps_ms[below(m, COUNT_OF(jumps_ms))];
+    const bool forgets_command = below(m, 3) == 0;
 
     m->producer.timestamp_ms = 1; /* brokers refuse records that are ahead of their clocks */
     for (int i = 0; i < BROKERS; i++) {
@@ -287,12 +289,14 @@ static void restore_snapshot(struct model *m)
                                     .arena = m->stage.run->arena};
 
         sim_node_wall_jump(how.machine, jump_ms);
-        SCENARIO_CHECK(command_run(&how, "cluster restore --yes -d /data0").status == 0,
+        sim_disk_touch(sim_node_disk(how.machine));
+        SCENARIO_CHECK(forgets_command ||
+                           command_run(&how, "cluster restore --yes -d /data0").status == 0,
                        "the directory is not restored");
     }
 }
 
-/* Without a controller, the node cannot know whether the quorum was rebuilt, which decides how a recorded commit ends. */
+/* Without a controller, the node cannot know whether all nodes are copies, or whether the quorum was rebuilt. */
 static void start_coordinator_first(struct model *m)
 {
     takeover_power_on(&m->stage, SURVIVOR);
@@ -306,8 +310,22 @@ static void start_coordinator_first(struct model *m)
     }
 }
 
+/* Moves each node to a copy of its directory while the others run. That fences no producer. */
+static void move_nodes(struct model *m)
+{
+    for (int i = 0; i < BROKERS; i++) {
+        takeover_power_off(&m->stage, i);
+        sim_disk_touch(sim_node_disk(m->stage.brokers[i].machine));
+        script_sleep(m->client, 2 * (uint64_t)SCRIPT_TRY_US);
+        takeover_power_on(&m->stage, i);
+        script_sleep(m->client, SCRIPT_TRY_US);
+    }
+    run_producer(m);
+}
+
 static void lose_cluster(struct model *m)
 {
+    move_nodes(m);
     script_sleep(m->client, (uint64_t)MINUTE_MS * US_PER_MS);
     require(m, try_restart);
     run_producer(m);

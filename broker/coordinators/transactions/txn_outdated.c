@@ -2,7 +2,7 @@
  *
  * WHY      After a forced recovery or a restore, the last record of a transactional id may be outdated. Its producer may since have
  *          added partitions, ended transactions and used later epochs. A commit could then miss partitions or include another
- *          transaction's records, and a reused epoch could make new batches look like retries.
+ *          transaction's records, and a reused epoch could make new batches look like retries. A startup from copies counts as a restore.
  * FENCING  Such an id gets TXN_EPOCH_MAX, so its producer id never commits again, and InitProducerId replaces it. For an idle id this
  *          needs no record, because each load derives it again.
  * OPEN     An open transaction is aborted. Partitions that the record does not list need `weir txn abort --hanging`.
@@ -12,13 +12,20 @@
 #include "broker/coordinators/transactions/txns_internal.h"
 
 #include "base/log.h"
+#include "broker/image/cluster_identity.h"
+
+int32_t txns_copy_count(const struct txns *t)
+{
+    return image_copy_count(t->host.base.image(t->host.base.context));
+}
 
 enum txn_age txn_age_of(const struct txns *t, struct txn_origin origin)
 {
     if (t->host.forced_term > 0 && origin.leader_epoch < t->host.forced_term) {
         return TXN_BEFORE_RECOVERY;
     }
-    if (origin.restored_ms >= t->host.restored_ms(t->host.base.context)) {
+    if (origin.restored_ms >= t->host.restored_ms(t->host.base.context) &&
+        origin.copy_count >= txns_copy_count(t)) {
         return TXN_CURRENT;
     }
     return origin.rebuilds == t->host.rebuilds ? TXN_BEFORE_RESTORE : TXN_BEFORE_RECOVERY;

@@ -16,7 +16,7 @@ enum {
     KIND_BYTES = 2,
     VALUE_VERSION = 1,
     VALUE_VERSION_MAX = 1,
-    HEADERS_MAX = 5
+    HEADERS_MAX = 6
 };
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
@@ -26,6 +26,8 @@ enum {
 #define ABORT_FREE_HEADER BYTES("weir.abort.free.epoch")
 /* Likewise for txns_host.rebuilds. */
 #define REBUILDS_HEADER BYTES("weir.rebuilds")
+/* Likewise for txns_copy_count(). */
+#define COPIES_HEADER BYTES("weir.copies")
 /* Stores txns_host.restored_ms, even if that is 0, because a missing header identifies a record of an older version. */
 #define RESTORED_HEADER BYTES("weir.restored")
 
@@ -267,6 +269,10 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         headers[record.header_count++] =
             (struct record_header){REBUILDS_HEADER, arena_format(a, "%d", t->host.rebuilds)};
     }
+    if (txns_copy_count(t) > 0) {
+        headers[record.header_count++] =
+            (struct record_header){COPIES_HEADER, arena_format(a, "%d", txns_copy_count(t))};
+    }
     return coordinator_write(&t->base, one == NULL ? NULL : &one->subject, &record);
 }
 
@@ -326,7 +332,8 @@ static struct txn_origin origin_of(const struct batch_header *batch, const struc
     return (struct txn_origin){
         .leader_epoch = batch->leader_epoch,
         .restored_ms = header_number(r, RESTORED_HEADER, INT64_MAX, MAX(batch->max_timestamp, 0)),
-        .rebuilds = (int32_t)header_number(r, REBUILDS_HEADER, INT32_MAX, 0)};
+        .rebuilds = (int32_t)header_number(r, REBUILDS_HEADER, INT32_MAX, 0),
+        .copy_count = (int32_t)header_number(r, COPIES_HEADER, INT32_MAX, 0)};
 }
 
 static enum err load_record(struct txns *t, const struct batch_header *batch,

@@ -131,9 +131,12 @@ void txn_abort(struct txns *t, struct txn *one, bool may_recover);
 
 /* ---- txn_outdated.c ---- */
 
-/* The leader epoch, and the values of struct txns_host, under which a record was written. */
+/* image_copy_count() of the current metadata. */
+int32_t txns_copy_count(const struct txns *t);
+
+/* The leader epoch, the copy count and the values of struct txns_host under which a record was written. */
 struct txn_origin {
-    int32_t leader_epoch, rebuilds;
+    int32_t leader_epoch, copy_count, rebuilds;
     int64_t restored_ms;
 };
 
