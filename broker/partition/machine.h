@@ -17,7 +17,7 @@
 struct machine_kind {
     struct bytes topic;
     enum plog_role role;
-    /* Set if the state depends on machine_forced_term(). It loads only once that is known, and again when it changes. */
+    /* Set if the state depends on machine_forced_term() and image_copy_count(). It loads once they are known, and again when they change. */
     bool follows_recoveries;
     /* Creates an empty state. Can fail with ERR_NOMEM. */
     enum err (*create)(struct machine *m, void **state);

@@ -27,13 +27,13 @@ struct machine {
     size_t appended_bytes; /* since the load */
     bool is_unloaded;      /* from machines_unload_one() until the next load ends */
     int calm_retries;
-    int32_t forced_term; /* when the load began */
+    int32_t forced_term, copy_count; /* when the load began */
     uint64_t markers_applied;
 };
 
 /* Starts or continues the load in the next event loop iteration. Does nothing after machine_stop(). */
 void machine_load_soon(struct machine *m);
-/* True if the state depends on forced recoveries, and the partition has had one since the load began. */
+/* True if the state depends on forced recoveries, and one, or a startup from copies, has become known since the load began. */
 bool machine_has_missed_recovery(const struct machine *m);
 /* Cancels the load and frees the state, permanently. */
 void machine_stop(struct machine *m);

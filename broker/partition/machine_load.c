@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/partition/partition_internal.h"
 #include "protocol/compression.h"
 
@@ -135,7 +136,8 @@ static bool awaits_recovery(const struct machine *m)
 
 bool machine_has_missed_recovery(const struct machine *m)
 {
-    return m->kind->follows_recoveries && m->forced_term != partition_forced_term(m->partition);
+    return m->kind->follows_recoveries && (m->forced_term != partition_forced_term(m->partition) ||
+                                           m->copy_count != image_copy_count(m->core->image));
 }
 
 static void load_failed(struct machine *m, enum err e)
@@ -322,6 +324,7 @@ static void load_begin(struct machine *m)
         return; /* machine_role_changed() starts the load later */
     }
     m->forced_term = partition_forced_term(m->partition);
+    m->copy_count = image_copy_count(m->core->image);
     m->next_offset = plog_start(m->partition->log);
     m->end_offset = plog_end(m->partition->log);
     enum err e =

@@ -33,6 +33,7 @@ enum {
     TRANSACTION_TIMEOUT_MS = 600 * 1000,
     TRIES = 600,
     RETRY_US = 100 * 1000,
+    SETTLE_US = 3 * SCRIPT_TRY_US,
     MINUTE_MS = 60 * 1000,
 };
 
@@ -300,7 +301,7 @@ static void restore_snapshot(struct model *m)
 static void start_coordinator_first(struct model *m)
 {
     takeover_power_on(&m->stage, SURVIVOR);
-    script_sleep(m->client, 3 * (uint64_t)SCRIPT_TRY_US);
+    script_sleep(m->client, SETTLE_US);
     const struct partition *p = script_replica(m->client, SURVIVOR, STATE, 0);
 
     SCENARIO_CHECK(p == NULL || !machine_is_active(p->machine),
@@ -321,6 +322,26 @@ static void move_nodes(struct model *m)
         script_sleep(m->client, SCRIPT_TRY_US);
     }
     run_producer(m);
+}
+
+/* Only the other nodes show that they are copies. The coordinator may load before it learns of that. */
+static void lose_cluster_unnoticed(struct model *m)
+{
+    move_nodes(m);
+    const int64_t old_id = m->producer.id;
+
+    for (int i = 0; i < BROKERS; i++) {
+        takeover_power_off(&m->stage, i);
+    }
+    for (int i = 1; i < BROKERS; i++) {
+        sim_disk_touch(sim_node_disk(m->stage.brokers[(SURVIVOR + i) % BROKERS].machine));
+        takeover_power_on(&m->stage, (SURVIVOR + i) % BROKERS);
+    }
+    script_sleep(m->client, SETTLE_US);
+    takeover_power_on(&m->stage, SURVIVOR);
+    script_sleep(m->client, SETTLE_US);
+    require(m, try_restart);
+    SCENARIO_CHECK(m->producer.id != old_id, "a producer id survives the restore");
 }
 
 static void lose_cluster(struct model *m)
@@ -435,4 +456,9 @@ SCENARIO(a_restored_coordinator_fences_its_producers_under_any_clock, SIM_FEW_SE
 
     run_model(run, &(struct script_topic){STATE, 1, {SURVIVOR, 0, 1}, replicas, {NULL}},
               lose_cluster);
+}
+
+SCENARIO(a_coordinator_fences_its_producers_when_it_learns_of_copies, SIM_FEW_SEEDS)
+{
+    run_model(run, &(struct script_topic){STATE, 1, {SURVIVOR}, 1, {NULL}}, lose_cluster_unnoticed);
 }
