@@ -5,6 +5,7 @@
  *          An acknowledged commit is whole, unless the coordinator was lost before the next transaction began, or the backup is older.
  *          After one restart, the producer gets no further error.
  */
+#include "broker/controller/registration.h"
 #include "broker/partition/machine.h"
 #include "protocol/election_type.h"
 #include "schema/add_partitions_to_txn.h"
@@ -317,9 +318,12 @@ static void move_nodes(struct model *m)
     for (int i = 0; i < BROKERS; i++) {
         takeover_power_off(&m->stage, i);
         sim_disk_touch(sim_node_disk(m->stage.brokers[i].machine));
-        script_sleep(m->client, 2 * (uint64_t)SCRIPT_TRY_US);
+        script_sleep(m->client, SETTLE_US);
         takeover_power_on(&m->stage, i);
-        script_sleep(m->client, SCRIPT_TRY_US);
+        for (int k = 0; !registration_is_active(node_core(m->stage.brokers[i].node, 0)); k++) {
+            SCENARIO_CHECK(k < TRIES, "a moved node does not register");
+            script_sleep(m->client, RETRY_US);
+        }
     }
     run_producer(m);
 }
