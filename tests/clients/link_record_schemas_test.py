@@ -76,6 +76,7 @@ def the_named_registry_is_read_and_not_the_built_in_one():
     with Node() as source, with_registry(Node()) as other, Node("weir.link.sync.interval.ms=600000") as target:
         add(source, "pay-value", "items")
         weir(source.at, "topic", "create", "pay", "-p", "1")
+        retry(other.at, "schema", "list", "--registry", other.registry_url)  # a failed step waits for the next interval
         retry(target.at, "link", "create", "dr", "--source", source.at, "--source-registry", other.registry_url)
         says(target, "schemas 0, checked", "link", "status", "dr")
         add(other, "pay-value", "cents")

@@ -16,6 +16,7 @@ from s3_servers import S3Mock
 
 SETTINGS = ("weir.new.queues.delete.finished=true", "log.retention.check.interval.ms=200", "weir.backup.interval.ms=300",
             "weir.remote.state.topic.num.partitions=1")
+OPEN_S = 180
 
 
 def work(node, count):
@@ -76,12 +77,14 @@ def a_checkpoint_whose_jobs_are_gone_is_not_exact():
 
 
 class SlowStore(S3Mock):
-    """Takes a second for each pack."""
+    """Takes a second for each pack, and accepts none until `is_open` is set."""
     packs = 0
+    is_open = False
 
     def next_fault(self, request):
         if len(request.body) > 50_000:
             self.packs += 1
+            until(lambda: self.is_open, "the store to open", seconds=OPEN_S)
             time.sleep(1)
         return super().next_fault(request)
 
@@ -99,6 +102,7 @@ def a_slow_backup_is_not_overtaken_by_a_busy_queue():
             work(east, 20)
             until(lambda: len(weir(east.at, "consume", "jobs", "-e")[0].split()) <= 30, "the first deletion")
             packs = store.packs
+            store.is_open = True
             until(lambda: store.packs > packs + 3, "the second round")
             work(east, 30)
             until(lambda: rows(east.at, "backup", "status")[0]["checkpoint_ms"], "a checkpoint")
