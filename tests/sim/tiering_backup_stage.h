@@ -86,3 +86,8 @@ static inline int64_t new_producer_id(struct stage *s)
                 rs.error_code == KAFKA_NONE);
     return rs.producer_id;
 }
+
+static inline void hold_level_4(struct cluster_stage *s, int broker)
+{
+    cluster_stage_configure(s, broker, "weir.feature.level.max", "4");
+}
