@@ -137,10 +137,10 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
         for _ in range(THROTTLED_BATCHES):
             patiently(client.produce, "slow", 0, batch(records=record(value=bytes(BATCH_BYTES))))
         assert not client.settings(BROKER, "1").keys() & rates, "a throttle is listed that is not set"
-        alter(client, [(BROKER, str(m.number), dict.fromkeys(rates, str(BATCH_BYTES * 10))) for m in cluster.members])
+        patiently(alter, client, [(BROKER, str(m.number), dict.fromkeys(rates, str(BATCH_BYTES * 10))) for m in cluster.members])
         until(lambda: client.settings(BROKER, "1").keys() >= set(rates), "the throttles are not listed")
-        alter(client, [(TOPIC, "slow", {"leader.replication.throttled.replicas": "0:1",
-                                        "follower.replication.throttled.replicas": "0:2"})])
+        patiently(alter, client, [(TOPIC, "slow", {"leader.replication.throttled.replicas": "0:1",
+                                                   "follower.replication.throttled.replicas": "0:2"})])
         began = time.monotonic()
         retry(cluster.at, "partition", "move", "slow", "--onto", "2")
         took = time.monotonic() - began
@@ -154,12 +154,12 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
 def old_records_are_copied_at_the_fill_rate(cluster):
     """The topic of the test before, without its throttle."""
     with Client(cluster.members[0].at) as client:
-        alter(client, [(TOPIC, "slow", dict.fromkeys(THROTTLED_REPLICAS, ""))])
-        alter(client, [(BROKER, "", {"weir.fill.rate": str(BATCH_BYTES * 10)})])
+        patiently(alter, client, [(TOPIC, "slow", dict.fromkeys(THROTTLED_REPLICAS, ""))])
+        patiently(alter, client, [(BROKER, "", {"weir.fill.rate": str(BATCH_BYTES * 10)})])
         began = time.monotonic()
         retry(cluster.at, "partition", "move", "slow", "--onto", "3")
         took = time.monotonic() - began
-        alter(client, [(BROKER, "", {"weir.fill.rate": "0"})])
+        patiently(alter, client, [(BROKER, "", {"weir.fill.rate": "0"})])
     assert took > THROTTLED_BATCHES / 10 - 1, f"{took:.1f} s"
     retry(cluster.at, "partition", "move", "slow", "--onto", "1")
     assert json.loads(retry(cluster.at, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
