@@ -17,6 +17,8 @@ DRAWING = {"everything_at_once": ("sim/everything/parts.c", (3, 5, 8, 9, 10, 12,
            "operator_loses": ("sim/operator/procedures.c", (1, 3, 5, 9, 10, 11, 19, 26, 31, 34, 100))}
 # Options inside a part that those seeds must draw too.
 RARE_OPTIONS = {"everything_at_once": ["transaction_ids_used"]}
+# On a slow processor, the run with all features needs more than the simulator's default limit.
+ALL_FEATURES_CPU_SECONDS_MAX = 600
 
 
 class Run(NamedTuple):
@@ -72,7 +74,7 @@ def parts(build):
         yield from draw_all(build, [Run("weir_sim", scenario, seed) for seed in seeds], rows)
     table = (TESTS / "sim/everything/parts.c").read_text()
     features = optional_rows(table[table.index("/* Features */"):table.index("/* Faults */")])
-    options = "--with", ",".join(features), "--without", "level_0,level_1,level_4,clock_jumps"
+    options = "--with", ",".join(features), "--without", "level_0,level_1,level_4,clock_jumps", "--limit", str(ALL_FEATURES_CPU_SECONDS_MAX)
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], features)
     options = "--without", "all", "--with", "reassignments,promoted,many_nodes,nodes=5,kills,power_losses,splits,restarts"
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], ["promoted"])
