@@ -86,7 +86,7 @@ struct metadata {
 
 #define METADATA_LOST_ADVICE                                                                       \
     "start with the same node.id, an empty data directory, and --seed unless settings list other " \
-    "nodes. Keep the old directory until it has caught up"
+    "nodes. Keep the old directory until it has caught up. With several disks, see docs/disks.md"
 
 /* ---- metadata.c ---- */
 

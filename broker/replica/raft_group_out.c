@@ -13,6 +13,7 @@
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/wire.h"
+#include "storage/move/plog_move.h"
 #include "storage/scrub.h"
 
 enum {
@@ -34,7 +35,9 @@ enum {
 
 static void broken(struct raft_group *g, const char *what, enum err e)
 {
-    if (!g->broken && g->cut_at == 0) {
+    const bool is_moving = e == ERR_LIMIT && plog_is_paused(g->log);
+
+    if (!g->broken && g->cut_at == 0 && !is_moving) {
         log_error("the replica cannot write to its log and will restart",
                   "topic=%s partition=%d what=\"%s\" error=%s: %s", plog_topic(g->log),
                   g->config.key.partition, what, err_name(e), err_text(e));

@@ -232,7 +232,9 @@ static void explain_metadata(struct cli *c, const struct subject *s)
         c,
         "%.*s has the node's metadata, which no drain moves, so the node cannot start without it\n"
         "  to retire its disk, stop the node, copy the directory to another disk with 'cp -a', and "
-        "put the copy's path in the settings instead",
+        "put the copy's path in the settings instead\n"
+        "  if the copy already runs at this same path, lift its cordon with 'weir disk drain "
+        "--cancel'",
         BYTES_ARG(s->drain.path));
 }
 
@@ -350,6 +352,9 @@ static int run_drain(struct cli *c, const struct subject *s, int64_t rate)
 
     if (rate > 0 && exit != CLI_INTERRUPTED) {
         CLI_TRY(change(c, s, THROTTLE, restores ? before.value : BYTES_NULL));
+        if (restores) {
+            mention_throttle(c, s);
+        }
     }
     if (exit == CLI_OK) {
         cli_note(c, "%.*s has no replicas, and stays cordoned", BYTES_ARG(s->drain.path));
