@@ -283,7 +283,14 @@ static bool only_others_are_unclean(const struct node *n)
     return false;
 }
 
-static enum err identify(struct node *n, struct identity *out)
+/* What startup knows about the directory with the metadata. */
+struct home {
+    struct identity id;
+    enum copy_kind kind;
+    bool is_new;
+};
+
+static enum err identify(struct node *n, struct home *home)
 {
     struct core *zero = n->cores[0];
     struct identity id;
@@ -303,15 +310,17 @@ static enum err identify(struct node *n, struct identity *out)
     n->options.clustered = n->options.clustered || id.starts > 0;
     (void)core_act_as(zero);
     TRY(history_keeper_load(n, (uint32_t)id.starts));
-    TRY(directories_open(n, &id));
+    TRY(directories_open(n, &id, home->kind));
+    TRY(copy_check_end(n->env, n->data_dir, &id, home->kind));
     TRY(only_others_are_unclean(n) ? unclean_end_count(n, &id) : OK);
     n->unclean_ends = id.unclean_ends;
-    *out = id;
+    home->id = id;
     return OK;
 }
 
-static enum err logs_open(struct node *n, struct identity *id)
+static enum err logs_open(struct node *n, struct home *home)
 {
+    struct identity *id = &home->id;
     struct core *zero = n->cores[0];
 
     TRY(clock_file_open(zero));
@@ -320,6 +329,8 @@ static enum err logs_open(struct node *n, struct identity *id)
     if (n->repairs) {
         node_modules_install_repair(n);
         store_recover_keep_others(n->recovery);
+    } else if (!home->is_new && id->set_aside_term == id->quorum_term) {
+        TRY(copy_check_metadata(n));
     }
     if (n->options.clustered) {
         TRY(identity_count_start(n->env, n->data_dir, id));
@@ -339,12 +350,11 @@ static enum err logs_open(struct node *n, struct identity *id)
 
 /* The index of the journals stays in memory while the logs open. What does not fit in the room of the buffers counts as state, so that
  * the logs move more of their producers to disk. */
-static enum err logs_open_charged(struct node *n)
+static enum err logs_open_charged(struct node *n, struct home *home)
 {
-    struct identity id;
     size_t bytes = 0;
 
-    TRY(identify(n, &id));
+    TRY(identify(n, home));
     for (int i = 0; i < directory_count(n); i++) {
         struct store_recovery *r = directory_recovery(n, i);
 
@@ -360,7 +370,7 @@ static enum err logs_open_charged(struct node *n)
     memory_account_open(&state, &n->memory, MEMORY_PARTITIONS);
     memory_charge(&buffer, MIN(bytes, room));
     memory_charge(&state, bytes - buffer.bytes);
-    const enum err e = logs_open(n, &id);
+    const enum err e = logs_open(n, home);
 
     memory_account_close(&buffer);
     memory_account_close(&state);
@@ -369,8 +379,12 @@ static enum err logs_open_charged(struct node *n)
 
 static enum err data_open(struct node *n)
 {
-    TRY(identity_check(n->env, n->data_dir, n->broker_id,
-                       config_text(n->config, CONFIG_CLUSTER_ID)));
+    struct home home;
+
+    TRY(identity_check(n->env, n->data_dir, n->broker_id, config_text(n->config, CONFIG_CLUSTER_ID),
+                       &home.id));
+    TRY(copy_check_if_copied(n->env, n->data_dir, &home.id, &home.kind));
+    home.is_new = uuid_is_zero(home.id.directory_id) && home.kind == COPY_NONE;
     TRY(env_lane_new(n->env, "read", MAX(n->core_count, (int)READ_LANE_WIDTH_MIN), &n->read_lane));
     TRY(env_lane_new(n->env, "slow", SLOW_LANE_WIDTH, &n->slow_lane));
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
@@ -381,7 +395,7 @@ static enum err data_open(struct node *n)
                     n->data_dir);
     }
     TRY(e);
-    e = logs_open_charged(n);
+    e = logs_open_charged(n, &home);
     (void)core_act_as(NULL);
     TRY(e);
     TRY(directories_end_recovery(n));
@@ -562,7 +576,9 @@ enum err node_stop(struct node *n)
     if (rejoin_save(n) != OK) { /* the next start is refused again, and retries */
         log_error("cannot update meta.properties", "reason=\"%s\"", err_crumb());
     }
-    if (n->cores[0]->store != NULL) {
+    const bool has_stores = n->cores[0]->store != NULL;
+
+    if (has_stores) {
         result = directories_save_adoption(n);
         why = "cannot write the list of directories";
         directories_stamp(n);
@@ -586,6 +602,9 @@ enum err node_stop(struct node *n)
     if (is_saved && rollback_guard_remove(n->env, n->data_dir) != OK) {
         log_warn("cannot prepare a rollback; before one, start and stop this version again",
                  "reason=\"%s\"", err_crumb());
+    }
+    if (has_stores && result == OK) {
+        copy_check_save_inventories(n);
     }
     return result == OK ? rejoin_outcome(n) : fail(result, "%s", why);
 }

@@ -43,6 +43,21 @@ void store_recover_follow(struct store_recovery *r, const struct store_recovery 
     r->metadata_seen = home->metadata_seen;
 }
 
+bool store_recover_has_orphans(const struct store_recovery *r, const struct store_recovery *home)
+{
+    struct buf strays;
+
+    if (home->metadata_seen) {
+        return false;
+    }
+    buf_init(&strays, NAMES_BYTES_MAX);
+    (void)recovery_find_strays(r, &strays);
+    const bool has_any = strays.len > 0;
+
+    buf_deinit(&strays);
+    return has_any;
+}
+
 void store_recover_expendable(struct store_recovery *r)
 {
     r->is_expendable = true;

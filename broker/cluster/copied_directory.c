@@ -6,6 +6,7 @@
 #include "broker/cluster/copied_directory.h"
 
 #include "base/mem.h"
+#include "broker/cluster/copy_check.h"
 #include "broker/cluster/history_file.h"
 #include "broker/core/clock_file.h"
 #include "broker/image/cluster_identity.h"
@@ -20,6 +21,15 @@ enum directory_role copied_directory_role(struct env *env, const char *path)
            : id.has_roster                         ? DIRECTORY_ROLE_HOME
            : uuid_is_zero(id.home)                 ? DIRECTORY_ROLE_ONLY
                                                    : DIRECTORY_ROLE_FURTHER;
+}
+
+enum err copied_directory_verify(struct env *env, const char *path)
+{
+    struct identity id;
+    enum copy_kind kind;
+    const enum err e = identity_read_any(env, path, &id);
+
+    return e == OK || e == ERR_NOT_FOUND ? copy_check_if_copied(env, path, &id, &kind) : OK;
 }
 
 enum err copied_directory_open(struct env *env, const char *path, struct bytes fork_name,
@@ -38,6 +48,7 @@ enum err copied_directory_open(struct env *env, const char *path, struct bytes f
     e = env_lock(env, lock, &out->lock);
     TRY(e == ERR_EXISTS ? fail(e, "a broker is using %s: stop it first", path) : e);
     e = identity_read(env, path, &out->found);
+    e = e == OK ? copy_check(env, path, &out->found) : e;
     if (e != OK) {
         copied_directory_close(out);
         return e;
@@ -74,7 +85,7 @@ enum err copied_directory_add(struct copied_directory *d, const char *path)
     TRY(e == ERR_EXISTS ? fail(e, "a broker is using %s: stop it first", path) : e);
     m.id.copy_id = d->planned.copy_id;
     d->members[d->member_count++] = m;
-    return OK;
+    return copy_check(d->env, path, &m.id);
 }
 
 bool copied_directory_gets_new_id(const struct copied_directory *d)

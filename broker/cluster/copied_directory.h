@@ -33,8 +33,10 @@ enum directory_role {
 
 /* Returns what the directory is to its node. NONE means that it is unreadable, or no data directory. */
 enum directory_role copied_directory_role(struct env *env, const char *path);
+/* Checks and syncs a copied data directory, with the errors of broker/cluster/copy_check.h. Any other path is OK. */
+enum err copied_directory_verify(struct env *env, const char *path);
 /* Locks the directory and fills `out`. `fork_name` is empty for a restore. `path` must outlive `out`. Returns ERR_EXISTS if a broker is
- * using the directory, ERR_NOT_FOUND if it is not a data directory, or an error of identity_read(). */
+ * using the directory, ERR_NOT_FOUND if it is not a data directory, or an error of identity_read() or copy_check(). */
 enum err copied_directory_open(struct env *env, const char *path, struct bytes fork_name,
                                struct copied_directory *out);
 /* Locks a further directory of the same node, and includes it in the commit. Afterwards the node refuses those that were not included.

@@ -70,3 +70,28 @@ bool copy_detect(struct env *env, const char *data_dir, struct history_file *his
     }
     return has_sign;
 }
+
+bool copy_has_signs(struct env *env, const char *path, bool had_time)
+{
+    char name[ENV_PATH_BYTES];
+
+    if (env_is_copy(env, path_of(path, "meta.properties", name))) {
+        return true;
+    }
+    if (env_modified_ns(env, name) == 0) { /* the file system has no times */
+        return false;
+    }
+    const uint64_t saved_ns = load_time(env, path);
+
+    return saved_ns == 0 ? had_time : saved_ns != env_modified_ns(env, path_of(path, "lock", name));
+}
+
+void copy_save_lock_time(struct env *env, const char *path)
+{
+    char name[ENV_PATH_BYTES];
+    const uint64_t lock_ns = env_modified_ns(env, path_of(path, "lock", name));
+
+    if (lock_ns != 0 && lock_ns != load_time(env, path)) {
+        save_time(env, path, lock_ns);
+    }
+}

@@ -9,3 +9,8 @@
 /* Blocks. Call it at startup, with the directory locked and before the clock file is replaced. For a copy, it sets history->is_copied
  * and tries to save the history. Returns true if the caller must save the history again. */
 bool copy_detect(struct env *env, const char *data_dir, struct history_file *history);
+/* Blocks, and changes nothing. True if any log directory, even a partial copy of one, looks copied since meta.properties was written.
+ * Set `had_time` if the original is known to have a saved lock time; older releases save none. */
+bool copy_has_signs(struct env *env, const char *path, bool had_time);
+/* Blocks. Saves the lock time of a locked directory other than the home, as far as there is room. */
+void copy_save_lock_time(struct env *env, const char *path);

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/cluster/copy_detection.h"
 #include "broker/cluster/directory_check.h"
 #include "broker/cluster/directory_roster.h"
 #include "broker/cluster/directory_watch.h"
@@ -219,7 +220,7 @@ static enum err check_new(const struct node *n, const struct directory *d)
                : OK;
 }
 
-static enum err lock_and_format(const struct node *n, int at)
+static enum err lock_and_format(const struct node *n, int at, enum copy_kind kind)
 {
     struct directory *d = &n->directories->at[at];
     struct identity *member = &n->directories->roster->members[at];
@@ -227,6 +228,8 @@ static enum err lock_and_format(const struct node *n, int at)
 
     TRY(uuid_is_zero(member->directory_id) ? check_new(n, d) : OK);
     TRY(store_recover(n->env, d->path, &d->recovery));
+    TRY(copy_check_end(n->env, d->path, member, kind));
+    copy_save_lock_time(n->env, d->path);
     store_recover_expendable(d->recovery);
     memcpy(member->cluster_id, n->cluster_id, sizeof(member->cluster_id));
     if (uuid_is_zero(member->directory_id)) {
@@ -244,11 +247,11 @@ static enum err lock_and_format(const struct node *n, int at)
     return OK;
 }
 
-static enum err open_one(const struct node *n, int at)
+static enum err open_one(const struct node *n, int at, enum copy_kind kind)
 {
     struct directory *d = &n->directories->at[at];
     struct directory_roster *r = n->directories->roster;
-    const enum err e = lock_and_format(n, at);
+    const enum err e = lock_and_format(n, at, kind);
 
     if (e == ERR_EXISTS) {
         return fail(e, "another broker uses %s, or log.dirs has two names for it", d->path);
@@ -321,11 +324,45 @@ static enum err check_all_confirmed(const struct node *n, bool has_roster)
     return OK;
 }
 
-enum err directories_open(struct node *n, struct identity *home)
+/* All copies are checked first, so that a refusal changes no directory. */
+static enum err open_all(const struct node *n, bool may_lack_logs)
+{
+    struct directories *all = n->directories;
+    enum copy_kind kinds[DIRECTORY_COUNT_MAX] = {COPY_NONE};
+    bool has_place = false;
+
+    for (int i = 1; i < all->count; i++) {
+        const struct identity *member = &all->roster->members[i];
+        const enum err e = uuid_is_zero(member->directory_id)
+                               ? OK
+                               : copy_check_if_copied(n->env, all->at[i].path, member, &kinds[i]);
+
+        TRY(e == ERR_USAGE || e == ERR_NOMEM ? e : OK);
+        if (e != OK) {
+            set_offline(&all->at[i], err_cause(e));
+        }
+        may_lack_logs = may_lack_logs || kinds[i] == COPY_MAY_LACK_LOGS;
+    }
+    for (int i = 0; i < all->count; i++) {
+        struct directory *d = &all->at[i];
+
+        TRY(i == DIRECTORY_HOME || d->status.is_offline ? OK : open_one(n, i, kinds[i]));
+        if (!d->status.is_offline) {
+            (void)env_space(n->env, directory_path(n, i), &d->status.space);
+            has_place = has_place || d->takes_replicas;
+        }
+    }
+    /* A row without a directory keeps the logs that were not copied from restarting empty. */
+    TRY(may_lack_logs && !lacks_member(all) ? add_row(n, uuid_draw(n->env), 0) : OK);
+    all->is_incomplete = all->is_incomplete || lacks_member(all);
+    return has_place ? OK : fail(ERR_IO, "all log directories are offline");
+}
+
+enum err directories_open(struct node *n, struct identity *home, enum copy_kind home_kind)
 {
     TRY(allocate(n, home));
     struct directories *all = n->directories;
-    bool has_place = false;
+    const bool may_lack_logs = home->has_roster && home_kind == COPY_MAY_LACK_LOGS;
 
     if (all == NULL) {
         return OK;
@@ -349,17 +386,7 @@ enum err directories_open(struct node *n, struct identity *home)
             "path=%s needs_feature_level=8", n->data_dir);
         return OK;
     }
-    for (int i = 0; i < all->count; i++) {
-        struct directory *d = &all->at[i];
-
-        TRY(i == DIRECTORY_HOME || d->status.is_offline ? OK : open_one(n, i));
-        if (!d->status.is_offline) {
-            (void)env_space(n->env, directory_path(n, i), &d->status.space);
-            has_place = has_place || d->takes_replicas;
-        }
-    }
-    all->is_incomplete = all->is_incomplete || lacks_member(all);
-    return has_place ? OK : fail(ERR_IO, "all log directories are offline");
+    return open_all(n, may_lack_logs);
 }
 
 /* As rejoin_set_aside() does for the home. A directory may be offline at the first startup with a rebuilt quorum. */
@@ -395,9 +422,11 @@ static enum err forget_unlisted(const struct node *n)
         return OK;
     }
     if (all->misses_logs) {
-        log_error("a directory with replicas is missing from log.dirs",
-                  "directories=%d: its replicas are rebuilt from other nodes, or else stay offline",
-                  saved->count - kept.count);
+        log_error(
+            "replicas are missing, because a directory is not in log.dirs, was replaced, or is an "
+            "incomplete copy",
+            "directories=%d: the replicas are rebuilt from other nodes, or else stay offline",
+            saved->count - kept.count);
         return OK;
     }
     TRY(roster_write(n->env, n->data_dir, &kept));

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "broker/cluster/identity.h"
+#include "broker/cluster/copy_check.h"
 
 /* Sets *out to the configured directory that has the node's metadata, or will get it. It points into the config. Changes nothing.
  * Returns ERR_USAGE if two directories have metadata, or if none has although the node is not new and no new disk is confirmed. */
@@ -13,7 +13,7 @@ enum err directories_find_home(struct env *env, const struct config *config, str
 struct bytes directories_listed(const struct node *n);
 /* Sets n->directories if the node has, or has had, several. Checks, formats and locks them, and reads their journals. The home must be
  * locked and its history loaded; `home` is updated. A directory that cannot be used is offline, which is no error. */
-enum err directories_open(struct node *n, struct identity *home);
+enum err directories_open(struct node *n, struct identity *home, enum copy_kind home_kind);
 /* Ends their recovery. Call it when all logs are open, before store_recover_end() of the home. */
 enum err directories_end_recovery(struct node *n);
 /* At shutdown: sets is_stalled for the directories that do not respond in time. Only directories_free() then waits for them. */

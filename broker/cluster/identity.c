@@ -38,7 +38,7 @@ static const char crc_key[] = "crc32c=", ends_key[] = "unclean.ends=", starts_ke
                   founder_key[] = "founder.directory.id=", term_key[] = "quorum.term=",
                   source_key[] = "quorum.source=", set_aside_key[] = "quorum.set.aside.term=",
                   home_key[] = "home.directory.id=", step_key[] = "step=", copy_key[] = "copy.id=",
-                  adoption_key[] = "adoption=";
+                  adoption_key[] = "adoption=", inventory_key[] = "inventory=";
 
 /* The value of a line "key=value"; BYTES_NULL when there is none. */
 static struct bytes value_of(struct bytes text, const char *key)
@@ -124,6 +124,7 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
         !parse_count(text, source_key, 1, &source) || !parse_id(text, founder_key, &out->founder) ||
         !parse_id(text, home_key, &out->home) || !parse_id(text, copy_key, &out->copy_id) ||
         !parse_count(text, adoption_key, INT32_MAX, &out->adoption) ||
+        !parse_count(text, inventory_key, INT32_MAX, &out->inventory) ||
         !parse_count(text, step_key, INT32_MAX - 1, &out->step)) {
         return fail(ERR_CORRUPT, "%s is damaged", path);
     }
@@ -212,6 +213,10 @@ static int print(const struct identity *id, char text[FILE_BYTES_MAX])
         len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRIu32 "\n",
                         set_aside_key, id->set_aside_term);
     }
+    if (id->inventory > 0) {
+        len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRId32 "\n",
+                        inventory_key, id->inventory);
+    }
     len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%08" PRIx32 "\n", crc_key,
                     crc32c(0, (struct bytes){(const uint8_t *)text, (size_t)len}));
     return len;
@@ -285,17 +290,14 @@ enum err identity_read_any(struct env *env, const char *data_dir, struct identit
 }
 
 enum err identity_check(struct env *env, const char *data_dir, int32_t node_id,
-                        struct bytes cluster_id)
+                        struct bytes cluster_id, struct identity *out)
 {
-    struct identity id = {0};
-    char path[ENV_PATH_BYTES];
+    const enum err e = identity_read(env, data_dir, out);
 
-    TRY(path_in(data_dir, path));
-    enum err e = read_file(env, path, &id);
     if (e != OK) {
         return e == ERR_NOT_FOUND ? OK : e;
     }
-    return check(&id, node_id, cluster_id);
+    return check(out, node_id, cluster_id);
 }
 
 enum err identity_open(struct env *env, const char *data_dir, int32_t node_id,

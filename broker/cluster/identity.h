@@ -28,12 +28,13 @@ struct identity {
     int32_t adoption; /* see struct directories */
     struct uuid
         copy_id; /* shared by the directories that were last restored or forked together; else zero */
+    int32_t inventory; /* the tag of broker/cluster/inventory.h after a clean shutdown; else 0 */
 };
 
-/* B. Before anything is written: is the directory fresh, or this node's? It need not exist, and nothing in it is
- * changed. ERR_USAGE: it is another node's, or Apache Kafka's; ERR_CORRUPT. */
+/* B. Checks that the directory is new or belongs to this node, and changes nothing. *out is all 0 if it has no identity or does not exist.
+ * Returns ERR_USAGE if it belongs to another node or to Apache Kafka, or ERR_CORRUPT. */
 enum err identity_check(struct env *env, const char *data_dir, int32_t node_id,
-                        struct bytes cluster_id);
+                        struct bytes cluster_id, struct identity *out);
 
 /* B. Reads the stored identity. ERR_NOT_FOUND, ERR_CORRUPT, ERR_USAGE: Apache Kafka's, or not the one with the metadata. */
 enum err identity_read(struct env *env, const char *data_dir, struct identity *out);

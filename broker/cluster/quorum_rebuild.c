@@ -6,7 +6,7 @@
 #include "broker/cluster/quorum_rebuild.h"
 
 #include "base/mem.h"
-#include "broker/cluster/identity.h"
+#include "broker/cluster/copy_check.h"
 #include "broker/config/config.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_rebuild.h"
@@ -95,6 +95,7 @@ static enum err read_metadata(struct quorum_rebuild *r)
     TRY(open_store(n));
     /* Read meta.properties again, now that the directory is locked. */
     TRY(identity_read(n->env, n->data_dir, &r->id));
+    TRY(copy_check_end(n->env, n->data_dir, &r->id, COPY_NONE));
     n->broker_id = r->id.node_id;
     n->directory_id = r->id.directory_id;
     TRY(metadata_open_log(n->cores[0]));
@@ -119,6 +120,9 @@ static enum err open_node(struct quorum_rebuild *r, struct env *env, const char 
         return fail(ERR_USAGE, "%s belongs to a single node, which has no quorum to rebuild",
                     data_dir);
     }
+    enum copy_kind kind;
+
+    TRY(copy_check_if_copied(env, data_dir, &r->id, &kind));
     TRY(config_new(&r->config));
     TRY(node_new(&(struct node_options){.env = env,
                                         .config = r->config,

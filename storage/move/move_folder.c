@@ -80,6 +80,13 @@ static bool parse(const char *name, struct move_folder *out)
     return false;
 }
 
+bool move_folder_may_be_partial(const char *name)
+{
+    struct move_folder f;
+
+    return parse(name, &f) && f.kind != FOLDER_LEFT;
+}
+
 static enum err find_in_topic(struct move_folder *f, struct move_folders *out)
 {
     char path[ENV_PATH_BYTES];

@@ -29,6 +29,8 @@ struct move_folders {
 
 /* Does not block. */
 void move_folder_path(const struct move_folder *f, char out[ENV_PATH_BYTES]);
+/* Does not block. True for the name of a FOLDER_FUTURE or FOLDER_DELETE, whose files may end anywhere. */
+bool move_folder_may_be_partial(const char *name);
 /* Creates the folder of the markers early, because a full disk would refuse that. Errors are ignored. */
 void move_folders_prepare(const struct store *s);
 /* Adds the disk's folders of all kinds but FOLDER_LIVE. After a disk error the list may be incomplete. Can fail with ERR_NOMEM. */

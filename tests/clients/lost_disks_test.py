@@ -240,7 +240,7 @@ def a_cluster_node_loses_its_metadata_disk():
         node.begin()
         assert node.process.wait(WAIT_S) != 0 and "knows this node with other disks" in node.logged()
         replace_home(node, "a")
-        until(lambda: "a directory with replicas is missing" in node.log_while_running())
+        until(lambda: "replicas are missing, because" in node.log_while_running())
         wait_for_replicas(cluster, "copied", 3)
         assert recover(node, "--force", "--yes") == dict.fromkeys(lost, "recovered")
         assert ends(node) == [0 if p in lost else 3 for p in range(PARTITIONS)] and 0 < len(lost) < PARTITIONS

@@ -33,7 +33,8 @@ void sim_disk_remove(struct sim_disk *d, const char *path)
     sim_tree_sync_dir(&d->tree, at.dir);
 }
 
-static void copy_file(const struct sim_file *from, struct sim_disk *to, const char *path)
+static void copy_file(const struct sim_file *from, struct sim_disk *to, const char *path,
+                      bool syncs)
 {
     struct sim_place at;
 
@@ -51,34 +52,49 @@ static void copy_file(const struct sim_file *from, struct sim_disk *to, const ch
             sim_file_write(file, (struct bytes){from->chunks[i].live, len}, position);
         }
     }
-    sim_file_sync(file);
+    if (syncs) {
+        sim_file_sync(file);
+    }
     to->tree.block_count += file->block_count;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): the length of a path limits the depth */
-static void copy_inode(const struct sim_inode *from, struct sim_disk *to, const char *path)
+static void copy_inode(const struct sim_inode *from, struct sim_disk *to, const char *path,
+                       bool syncs)
 {
     char child[ENV_PATH_BYTES];
 
     if (!from->is_dir) {
-        copy_file(&from->file, to, path);
+        copy_file(&from->file, to, path, syncs);
         return;
     }
     sim_disk_put_dir(to, path);
     for (size_t i = 0; i < from->now.len; i++) {
         join(child, path, from->now.at[i].name);
-        copy_inode(from->now.at[i].inode, to, child);
+        copy_inode(from->now.at[i].inode, to, child, syncs);
     }
 }
 
-void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
-                   const char *to_dir)
+static void replace(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
+                    const char *to_dir, bool syncs)
 {
     struct sim_place at;
 
     sim_disk_remove(to, to_dir);
     ASSERT(sim_tree_find(&from->tree, from_dir, &at) && at.inode != NULL);
-    copy_inode(at.inode, to, to_dir);
+    copy_inode(at.inode, to, to_dir, syncs);
+}
+
+void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
+                   const char *to_dir)
+{
+    replace(from, from_dir, to, to_dir, true);
+}
+
+void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
+                            const char *to_dir)
+{
+    replace(from, from_dir, to, to_dir, false);
 }
 
 void sim_disk_touch(struct sim_disk *d)

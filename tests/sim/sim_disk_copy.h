@@ -9,5 +9,8 @@ void sim_disk_remove(struct sim_disk *d, const char *path);
  * running node it is an atomic snapshot. */
 void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
                    const char *to_dir);
+/* The exception: as after a real `cp`, a power loss can take the content of the files. */
+void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
+                            const char *to_dir);
 /* Gives all files a new modification time, so that a copy looks as if `cp -r` had made it. Before the first call, times are unknown. */
 void sim_disk_touch(struct sim_disk *d);

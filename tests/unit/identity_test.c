@@ -124,7 +124,7 @@ TEST(a_directory_of_kafka_is_named_and_left_alone)
 
         memcpy(text, files[i], len);
         write_all(&w, text, len);
-        CHECK_ERR(identity_check(w.env, "data", 1, BYTES("")), ERR_USAGE);
+        CHECK_ERR(identity_check(w.env, "data", 1, BYTES(""), &(struct identity){0}), ERR_USAGE);
         CHECK(strstr(err_crumb(), "cluster.id aB3)") != NULL);
         CHECK_ERR(open_as(&w, 1, "", &id), ERR_USAGE);
         CHECK_EQ(read_all(&w, now), len);
@@ -138,12 +138,12 @@ TEST(a_directory_is_judged_before_it_is_there)
     struct world w = world_new();
     struct identity id;
 
-    CHECK_OK(identity_check(w.env, "nowhere/data", 1, BYTES("")));
-    CHECK_OK(identity_check(w.env, "data", 1, BYTES("")));
+    CHECK_OK(identity_check(w.env, "nowhere/data", 1, BYTES(""), &(struct identity){0}));
+    CHECK_OK(identity_check(w.env, "data", 1, BYTES(""), &(struct identity){0}));
     CHECK_OK(open_as(&w, 1, "a", &id));
-    CHECK_OK(identity_check(w.env, "data", 1, BYTES("a")));
-    CHECK_ERR(identity_check(w.env, "data", 2, BYTES("a")), ERR_USAGE);
-    CHECK_ERR(identity_check(w.env, "data", 1, BYTES("b")), ERR_USAGE);
+    CHECK_OK(identity_check(w.env, "data", 1, BYTES("a"), &(struct identity){0}));
+    CHECK_ERR(identity_check(w.env, "data", 2, BYTES("a"), &(struct identity){0}), ERR_USAGE);
+    CHECK_ERR(identity_check(w.env, "data", 1, BYTES("b"), &(struct identity){0}), ERR_USAGE);
     sim_free(w.sim);
 }
 

@@ -11,6 +11,8 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "broker/cluster/copied_directory.h"
+#include "storage/move/move_folder.h"
 #include "storage/recovery/checkpoint.h"
 #include "tools/records/segment_file.h"
 
@@ -259,6 +261,15 @@ static bool ends_in(const char *path, struct bytes end)
     return strlen(path) > end.len && bytes_ends_with(bytes_of(path), end);
 }
 
+static void check_copy(struct verify *v, const char *path)
+{
+    const enum err e = copied_directory_verify(v->cli->env, path);
+
+    if (e != OK) {
+        v->exit = cli_fail(v->cli, e == ERR_USAGE ? CLI_CHECK : CLI_PARTLY, "%s", err_reason());
+    }
+}
+
 /* DEPTH_MAX bounds it. */
 static void check_path(struct verify *v, const char *path, int depth, bool named)
 {
@@ -276,12 +287,17 @@ static void check_path(struct verify *v, const char *path, int depth, bool named
         v->journals += ends_in(path, BYTES(".journal"));
         return;
     }
+    bool is_data_directory = false;
     size_t len;
     for (size_t at = 0; at < names.len; at += len + 1) {
         char below[ENV_PATH_BYTES];
         const char *name = (const char *)names.at + at;
         len = strlen(name);
         int n = snprintf(below, sizeof(below), "%s/%s", path, name);
+        is_data_directory |= strcmp(name, "topics") == 0 || strcmp(name, "meta.properties") == 0;
+        if (move_folder_may_be_partial(name)) {
+            continue;
+        }
         if (n < (int)sizeof(below) && depth < DEPTH_MAX) {
             check_path(v, below, depth + 1, false);
         } else {
@@ -289,6 +305,9 @@ static void check_path(struct verify *v, const char *path, int depth, bool named
         }
     }
     buf_deinit(&names);
+    if (is_data_directory) {
+        check_copy(v, path);
+    }
 }
 
 int command_log_verify(struct cli *c)

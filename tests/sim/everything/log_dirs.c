@@ -6,11 +6,13 @@
  *          directory fails its probes until the faults end; health reports it, and no feature loses anything.
  *          With `log_dir_hangs`, one stalls for a few seconds.
  *          With `log_dir_moves`, replicas of all topics move between the two. Every move ends, and no feature notices.
+ *          After each clean shutdown, a copy replaces the second directory, and must match its inventory.
  */
 #include "broker/core/directories.h"
 #include "broker/image/leaders.h"
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/script_log_dirs.h"
+#include "tests/sim/sim_disk_copy.h"
 
 enum { FAIL_PERCENT = 15, GRACE_US = 2 * SECOND_US, HANG_US = 3 * SECOND_US };
 enum { MOVED_TOPICS_MAX = 16, MOVED_PARTITIONS_MAX = 4 };
@@ -31,11 +33,28 @@ static void draw(struct world *w, void *state)
     d->failed = -1;
 }
 
+static void copy_if_stopped(struct world *w, int broker)
+{
+    const char *path = world_text(w, "/data%d/second", w->cluster.brokers[broker].disks);
+    struct sim_disk *disk = world_disk(w, broker);
+    struct buf text;
+
+    buf_init(&text, ENV_PATH_BYTES);
+    if (sim_disk_peek(disk, world_text(w, "%s/meta.properties", path), &text) == OK &&
+        strstr(world_text(w, "%.*s", BYTES_ARG(buf_view(&text))), "inventory=") != NULL) {
+        sim_disk_copy(disk, path, disk, "/copy");
+        sim_disk_copy(disk, "/copy", disk, path);
+        sim_disk_remove(disk, "/copy");
+    }
+    buf_deinit(&text);
+}
+
 static void starting(struct world *w, void *state, int broker)
 {
     const struct cluster_broker *b = &w->cluster.brokers[broker];
     uint64_t bytes;
 
+    copy_if_stopped(w, broker);
     if (b->starts > 0 &&
         !sim_disk_size(world_disk(w, broker), world_text(w, "/data%d/meta.properties", b->disks),
                        &bytes)) {

@@ -1,0 +1,169 @@
+/* broker/cluster/inventory.c: lists a directory's files, and compares them with the list.
+ *
+ * FORMAT   One line for each file: its size in decimal, a space, and its relative path.
+ */
+#include "broker/cluster/inventory.h"
+
+#include "base/crc32c.h"
+#include "base/durable_file.h"
+
+#include <stdio.h>
+
+enum { LOG_FOLDER_DEPTH = 2 }; /* topics/<topic>/<log> */
+
+struct listing {
+    struct env *env;
+    const char *dir;
+    struct buf text;
+};
+
+static enum err join(const char *dir, const char *name, char out[ENV_PATH_BYTES])
+{
+    return snprintf(out, ENV_PATH_BYTES, "%s/%s", dir, name) < ENV_PATH_BYTES
+               ? OK
+               : fail(ERR_LIMIT, "a path in %s is too long", dir);
+}
+
+static enum err size_of(const struct listing *l, const char *name, uint64_t *out)
+{
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    *out = 0;
+    TRY(join(l->dir, name, path));
+    TRY(env_open(l->env, path, ENV_OPEN_READ, &file));
+    const enum err e = env_size(l->env, file, out);
+
+    (void)env_close(l->env, file);
+    return e;
+}
+
+static int32_t tag_of(struct bytes text)
+{
+    return (int32_t)(crc32c(0, text) % INT32_MAX) + 1;
+}
+
+/* ---- listing ---- */
+
+static enum err add_log_file(struct listing *l, const char *name)
+{
+    const struct bytes text = bytes_of(name);
+    uint64_t bytes;
+
+    if (bytes_find(text, '\n') >= 0 ||
+        (!bytes_ends_with(text, BYTES(".log")) && !bytes_ends_with(text, BYTES("checkpoint")))) {
+        return OK;
+    }
+    TRY(size_of(l, name, &bytes));
+    return buf_add_format(&l->text, "%" PRIu64 " %s\n", bytes, name);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): `depth` limits it */
+static enum err add_folder(struct listing *l, const char *folder, int depth)
+{
+    char path[ENV_PATH_BYTES];
+    struct buf names;
+
+    TRY(join(l->dir, folder, path));
+    buf_init(&names, INVENTORY_BYTES_MAX);
+    enum err e = env_list(l->env, path, &names);
+
+    e = e == ERR_NOT_FOUND || e == ERR_USAGE ? OK : e;
+    for (size_t at = 0; e == OK && at < names.len; at += strlen((const char *)names.at + at) + 1) {
+        e = join(folder, (const char *)names.at + at, path);
+        if (e == OK) {
+            e = depth > 0 ? add_folder(l, path, depth - 1) : add_log_file(l, path);
+        }
+    }
+    buf_deinit(&names);
+    return e;
+}
+
+static enum err add_all(struct listing *l)
+{
+    /* A restore or a refused startup may change these. */
+    static const char *const own_files[] = {"directories", "history", "clock"};
+
+    for (size_t i = 0; i < COUNT_OF(own_files); i++) {
+        uint64_t bytes;
+        const enum err e = size_of(l, own_files[i], &bytes);
+
+        TRY(e == ERR_NOT_FOUND ? OK : e);
+        TRY(bytes > 0 ? buf_add_format(&l->text, "%d %s\n", INVENTORY_ANY_SIZE, own_files[i]) : OK);
+    }
+    TRY(buf_add_format(&l->text, "%d meta.properties\n", INVENTORY_ANY_SIZE));
+    TRY(add_folder(l, "metadata", 0));
+    return add_folder(l, "topics", LOG_FOLDER_DEPTH);
+}
+
+enum err inventory_save(struct env *env, const char *dir, int32_t *tag)
+{
+    struct listing l = {.env = env, .dir = dir};
+
+    buf_init(&l.text, INVENTORY_BYTES_MAX);
+    enum err e = add_all(&l);
+
+    if (e == OK) {
+        *tag = tag_of(buf_view(&l.text));
+        e = small_file_write(env, dir, INVENTORY_FILE, buf_view(&l.text));
+    }
+    buf_deinit(&l.text);
+    return e;
+}
+
+enum err inventory_finds_logs(struct env *env, const char *dir, bool *out)
+{
+    struct listing l = {.env = env, .dir = dir};
+
+    buf_init(&l.text, INVENTORY_BYTES_MAX);
+    const enum err e = add_folder(&l, "topics", LOG_FOLDER_DEPTH);
+
+    *out = l.text.len > 0;
+    buf_deinit(&l.text);
+    return e;
+}
+
+/* ---- comparing ---- */
+
+enum err inventory_take_row(struct bytes *text, struct inventory_row *out)
+{
+    struct bytes line = bytes_take_until(text, '\n');
+
+    if (bytes_to_i64(bytes_take_until(&line, ' '), &out->bytes) != OK ||
+        out->bytes < INVENTORY_ANY_SIZE || line.len == 0 ||
+        bytes_to_cstr(line, out->name, sizeof(out->name)) != OK) {
+        return fail(ERR_CORRUPT, "the inventory is damaged");
+    }
+    return OK;
+}
+
+static enum err compare(struct listing *l, int32_t tag, struct inventory_row *row)
+{
+    uint64_t bytes;
+
+    *row = (struct inventory_row){.name = INVENTORY_FILE};
+    TRY(size_of(l, INVENTORY_FILE, &bytes));
+    TRY(bytes == 0 ? ERR_CORRUPT : buf_reserve(&l->text, bytes));
+    TRY(small_file_read(l->env, l->dir, INVENTORY_FILE, l->text.at, bytes, &l->text.len));
+    TRY(tag_of(buf_view(&l->text)) == tag ? OK : ERR_CORRUPT);
+    for (struct bytes rest = buf_view(&l->text); rest.len > 0;) {
+        TRY(inventory_take_row(&rest, row));
+        TRY(size_of(l, row->name, &bytes));
+        if (row->bytes == INVENTORY_ANY_SIZE ? bytes == 0 : bytes != (uint64_t)row->bytes) {
+            return ERR_CORRUPT;
+        }
+    }
+    return OK;
+}
+
+enum err inventory_compare(struct env *env, const char *dir, int32_t tag,
+                           struct inventory_row *wrong)
+{
+    struct listing l = {.env = env, .dir = dir};
+
+    buf_init(&l.text, INVENTORY_BYTES_MAX);
+    const enum err e = compare(&l, tag, wrong);
+
+    buf_deinit(&l.text);
+    return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+}
