@@ -5,8 +5,11 @@
 #include "broker/partition/marker.h"
 
 #include "base/log.h"
+#include "broker/controller/registration.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/mirror_access.h"
+#include "broker/partition/partition_internal.h"
+#include "broker/partition/remote_log.h"
 #include "broker/partition/transaction_observer.h"
 #include "storage/plog_mirror.h"
 #include "storage/plog_producers.h"
@@ -35,11 +38,36 @@ static bool is_late(const struct partition *p, struct marker *m)
            m->end.producer_epoch <= producers_epoch(plog_producers(p->log), m->end.producer_id);
 }
 
-/* See RECOVERY in the header. The producer must be loaded. */
+/* A returned disk has old metadata, so until its node has registered, a sole replica cannot distinguish it from a restart. */
+static bool may_await_recovery(const struct partition *p)
+{
+    const struct image_topic *t = image_topic_by_id(p->core->image, p->key.topic_id);
+    const bool is_sole = t != NULL && p->key.partition < t->partition_count &&
+                         t->partitions[p->key.partition].replica_count == 1;
+
+    return partition_awaits_recovery(p) || (is_sole && registration_is_awaited(p->core));
+}
+
+/* True if the producer has an open transaction here that it may have aborted. The producer must be loaded. */
+static bool may_be_aborted(const struct partition *p, const struct marker *m)
+{
+    const int32_t epoch = producers_epoch(plog_producers(p->log), m->end.producer_id);
+    struct marker_position begun = {
+        .offset = transactions_begun_at(partition_transactions(p), m->end.producer_id)};
+
+    if (begun.offset < 0 || epoch >= m->abort_free_epoch) {
+        return false;
+    }
+    /* The leader epoch of a deleted record is unknown, so assume the lowest. */
+    begun.leader_epoch =
+        begun.offset < plog_start(p->log) ? 0 : partition_epoch_at(p, begun.offset);
+    return epoch != m->end.producer_epoch || !marker_position_is_before(m->last_abort, begun);
+}
+
+/* See RECOVERY in the header. */
 static bool may_commit_aborted(const struct partition *p, const struct marker *m)
 {
-    return partition_may_have_lost_marker(p, m->end.producer_id) &&
-           producers_epoch(plog_producers(p->log), m->end.producer_id) < m->abort_free_epoch;
+    return partition_may_have_lost_marker(p, m->end.producer_id) && may_be_aborted(p, m);
 }
 
 static enum kafka_error refusal(const struct partition *p, struct marker *m)
@@ -54,6 +82,9 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     }
     if (plog_load_producer(p->log, m->end.producer_id) != OK) {
         return KAFKA_NOT_ENOUGH_REPLICAS; /* the coordinator retries */
+    }
+    if (m->end.commit && m->abort_free_epoch > 0 && may_await_recovery(p) && may_be_aborted(p, m)) {
+        return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     m->written = m->end;
     m->written.commit = m->end.commit && !may_commit_aborted(p, m);
@@ -86,6 +117,10 @@ static enum err append(struct partition *p, struct marker *m)
     }
     if (e == OK) {
         m->offset = at.last_offset;
+        /* Until its recovery, a returned disk has a lower leader epoch than the disk that may hold the aborted records. */
+        if (!m->end.commit && !m->bumped && !may_await_recovery(p)) {
+            m->aborted_at = (struct marker_position){p->replica.role.epoch, m->offset};
+        }
         partition_appended(p, batch.len);
     }
     buf_deinit(&batch);
@@ -165,6 +200,7 @@ void markers_advance(struct partition *p, enum err e)
 void marker_submit(struct core *from, struct marker *m)
 {
     m->unneeded = m->next_is_open = false;
+    m->aborted_at = MARKER_POSITION_UNKNOWN;
     m->op.run = at_owner;
     m->op.done = back_home;
     partition_op_submit(from, &m->op);

@@ -7,12 +7,15 @@
  *          the next transaction would already have brought that epoch.
  * RECOVERY A forced recovery may have lost the marker of the transaction that is open here, so a commit marker may belong to a later
  *          one. An abort marker is written instead if the open transaction can be one that its producer has aborted.
+ *          That is ruled out by its producer epoch (`abort_free_epoch`), or because it began after the last abort (`last_abort`).
+ *          A returned disk serves before its recovery is recorded. Until then, a commit marker that would be replaced must be retried.
  * ERRORS   INVALID_PRODUCER_EPOCH: the partition has a newer producer epoch. TRANSACTION_COORDINATOR_FENCED: a newer coordinator has
  *          written here. CONCURRENT_TRANSACTIONS: the fence does not match, and `stand` is set to the current one.
- *          NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR: retry.
+ *          NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR: retry.
  */
 #pragma once
 
+#include "broker/partition/marker_position.h"
 #include "broker/partition/partition.h"
 #include "protocol/batch_builder.h"
 
@@ -31,11 +34,15 @@ struct marker {
     bool bumped;
     /* No transaction of this producer epoch or a later one was aborted. 0 if the sender does not know of any abort. */
     int32_t abort_free_epoch;
+    /* This partition's last abort marker of end.producer_epoch. Must be set if abort_free_epoch is. */
+    struct marker_position last_abort;
 
     enum kafka_error error;
     /* Set together with the error INVALID_PRODUCER_EPOCH if the producer has no open transaction here, so that no marker is needed. */
     bool unneeded;
     bool next_is_open;
+    /* With KAFKA_NONE, the position of an abort marker that is not `bumped`. May be MARKER_POSITION_UNKNOWN. */
+    struct marker_position aborted_at;
 
     /* Private to marker.c. */
     struct list_link link; /* in partition->markers_waiting */

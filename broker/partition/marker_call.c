@@ -6,11 +6,13 @@
  *          the current one for the second request.
  * FORMAT   Sizes are in bytes, numbers big-endian. Bytes after the last field come from a newer version and are ignored.
  *
- *              request:  1 commit, 8 producer id, 2 producer epoch, 4 coordinator epoch, 12 fence, 1 bumped, 4 abort_free_epoch
- *              response: 2 error, 12 fence, 1 next_is_open
+ *              request:  1 commit, 8 producer id, 2 producer epoch, 4 coordinator epoch, 12 fence, 1 bumped, 4 abort_free_epoch,
+ *                        12 last_abort
+ *              response: 2 error, 12 fence, 1 next_is_open, 12 aborted_at
  *              fence:    4 leader epoch, 8 offset of the producer's last marker
  *
  *          Nodes of feature level 0 neither send nor read the two flags, and versions before 0.3.0 lack abort_free_epoch.
+ *          The last field of each message is a struct marker_position. It is left out if unknown, and by those versions.
  * CORES    The calling core on the sender, and the partition's core on the leader.
  */
 #include "broker/partition/marker_call.h"
@@ -19,7 +21,11 @@
 #include "broker/core/node.h"
 #include "protocol/wire.h"
 
-enum { REQUEST_BYTES = 32, RESPONSE_BYTES = 15, RESPONSE_US = 10 * 1000 * 1000 };
+enum {
+    REQUEST_BYTES = 32 + MARKER_POSITION_BYTES,
+    RESPONSE_BYTES = 15 + MARKER_POSITION_BYTES,
+    RESPONSE_US = 10 * 1000 * 1000
+};
 
 static void put_fence(struct wire_writer *w, struct producer_fence s)
 {
@@ -33,6 +39,13 @@ static struct producer_fence take_fence(struct wire_reader *r)
 
     s.last_end = wire_i64(r);
     return s;
+}
+
+static void put_position_if_known(struct wire_writer *w, struct marker_position at)
+{
+    if (marker_position_is_before(at, MARKER_POSITION_UNKNOWN)) {
+        marker_position_write(w, at);
+    }
 }
 
 /* Reads an optional flag, which is false if the message ends before it. */
@@ -67,7 +80,8 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
             return;
         }
         m->marker.error = r.err == OK ? error : m->marker.error;
-        m->marker.next_is_open = m->marker.bumped && r.err == OK && take_flag(&r);
+        m->marker.next_is_open = r.err == OK && take_flag(&r) && m->marker.bumped;
+        m->marker.aborted_at = marker_position_read(&r);
     }
     m->done(m);
 }
@@ -85,14 +99,14 @@ static void send_request(struct marker_call *m)
     put_fence(&w, m->marker.stand);
     wire_put_u8(&w, m->marker.bumped ? 1 : 0);
     wire_put_i32(&w, m->marker.abort_free_epoch);
-    ASSERT(w.at == w.end);
+    put_position_if_known(&w, m->marker.last_abort);
     m->call = (struct peer_call){.done = answered};
     peers_call(m->core, &m->call,
                &(struct peer_message){.node = m->leader,
                                       .kind = PEER_MARKER,
                                       .group = m->marker.op.topic_id,
                                       .partition = m->marker.op.partition,
-                                      .head = {head, sizeof(head)}},
+                                      .head = {head, (size_t)(w.at - head)}},
                RESPONSE_US);
 }
 
@@ -138,7 +152,8 @@ static void answer(struct core *on, struct peer_request *q, const struct marker 
     wire_put_i16(&w, (int16_t)error_for_coordinator(m));
     put_fence(&w, m->stand);
     wire_put_u8(&w, m->next_is_open ? 1 : 0);
-    peers_respond(on, q, (struct bytes){bytes, sizeof(bytes)});
+    put_position_if_known(&w, m->aborted_at);
+    peers_respond(on, q, (struct bytes){bytes, (size_t)(w.at - bytes)});
 }
 
 static void written(struct marker *marker)
@@ -165,13 +180,15 @@ static bool read_request(const struct peer_message *from, struct marker *out)
     out->stand = take_fence(&r);
     out->bumped = take_flag(&r);
     out->abort_free_epoch = r.at < r.end ? wire_i32(&r) : 0;
+    out->last_abort = marker_position_read(&r);
     return r.err == OK && out->end.producer_id >= 0 && out->end.producer_epoch >= 0;
 }
 
 void marker_serve_peer(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     struct remote_marker *a = mem_zalloc(1, sizeof(*a));
-    struct marker refused = {.error = KAFKA_NOT_LEADER_OR_FOLLOWER};
+    struct marker refused = {.error = KAFKA_NOT_LEADER_OR_FOLLOWER,
+                             .aborted_at = MARKER_POSITION_UNKNOWN};
 
     if (a == NULL || !read_request(m, &a->marker)) {
         mem_free(a);

@@ -10,7 +10,7 @@ set(data_tested core/fetch_memory core/memory_held core/memory_reserve core/requ
     partition/backup_hold partition/copy_guard partition/cursor_owners partition/mirror_access partition/partition_events partition/partition_reconcile
     partition/in_sync partition/partition partition/partition_offsets partition/returned_disk partition/partition_op partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce
-    coordinators/transactions/marker_sender
+    coordinators/transactions/marker_sender coordinators/transactions/txn_aborts
     security/access security/acl_index security/authorizer security/forwarding_groups sqs/sqs_sender
     partition/partition_observer partition/transaction_observer partition/tail_watch partition/traffic core/metrics)
 list(TRANSFORM data_tested PREPEND ${CMAKE_SOURCE_DIR}/broker/)

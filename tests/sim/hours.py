@@ -34,6 +34,7 @@ SEEDS = {
     "forced_recovery_keeps_the_most_complete_replica": 5,
     "forced_recovery_follows_the_loss_of_the_only_copy": 6,
     "sole_replicas_follow_a_disk_that_returns": 10,
+    "a_recovered_log_commits_unless_it_lost_an_abort": 3,
     "unclean_elections_follow_the_setting": 5,
     "a_controller_whose_disk_hangs_is_replaced": 3,
     "a_queue_gives_each_job_to_one_worker": 16,

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/controller/controller_call.h"
+#include "broker/coordinators/transactions/txn_aborts.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/marker_call.h"
 
@@ -102,6 +103,10 @@ static void marker_done(struct marker_call *call)
         return;
     }
     w->of->next_is_open = w->of->next_is_open || marker->next_is_open;
+    if (part->done && !w->of->commit && w->of->aborts != NULL) {
+        txn_aborts_put(w->of->aborts, marker->op.topic_id, marker->op.partition,
+                       marker->aborted_at);
+    }
     if (marker->error == KAFKA_INVALID_PRODUCER_EPOCH && !part->reported) {
         part->reported = true;
         log_warn(
@@ -143,6 +148,8 @@ static void try_one(struct marker_sender *w, struct marker_sender_part *part)
         part->in_flight = true;
         w->in_flight++;
         part->call.marker.op.topic_id = topic->id;
+        part->call.marker.last_abort =
+            txn_aborts_get(w->of->aborts, topic->id, part->call.marker.op.partition);
         marker_call_start(w->core, leader_of(topic, part->call.marker.op.partition).broker,
                           &part->call);
     }

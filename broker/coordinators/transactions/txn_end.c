@@ -19,6 +19,7 @@
  *          sends the batch first.
  * EMPTY    A version 2 client may abort with no open transaction, because it cannot know whether its first request arrived.
  */
+#include "broker/coordinators/transactions/txn_aborts.h"
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "broker/image/cluster_links.h"
 #include "schema/end_txn.h"
@@ -60,6 +61,27 @@ void txn_abort(struct txns *t, struct txn *one, bool may_recover)
 
 /* ---- markers ---- */
 
+/* Makes room for the positions of an abort's markers. An abort cannot be refused, so without memory all positions become unknown. */
+static void reserve_aborts(struct txns *t, struct txn *one)
+{
+    size_t partitions = 0;
+
+    if (one->aborts == NULL || one->value.transaction_status != TXN_PREPARE_ABORT) {
+        return;
+    }
+    for (int32_t i = 0; i < one->topic_count; i++) {
+        partitions += (size_t)one->topics[i].count;
+    }
+    const size_t growth = txn_aborts_growth(one->aborts, partitions);
+
+    if (growth == 0 || coordinator_admits(&t->base, MEMORY_TRANSACTIONS, GROWTH_ENTRY, growth)) {
+        one->aborts = txn_aborts_reserve(txns_memory(t), one->aborts, partitions);
+    } else {
+        mem_counted_free(one->aborts);
+        one->aborts = NULL;
+    }
+}
+
 void txn_changed(struct txns *t, struct txn *one)
 {
     const struct transaction_log_value *v = &one->value;
@@ -78,6 +100,7 @@ void txn_changed(struct txns *t, struct txn *one)
         const bool ends_producer_id =
             v->transaction_status == TXN_PREPARE_ABORT && v->producer_epoch == TXN_EPOCH_MAX;
 
+        reserve_aborts(t, one);
         one->marking =
             (struct txn_marking){.transactional_id = one->id,
                                  .producer_id = v->producer_id,
@@ -87,6 +110,7 @@ void txn_changed(struct txns *t, struct txn *one)
                                            v->producer_epoch < TXN_EPOCH_MAX,
                                  .may_be_outdated = one->age != TXN_CURRENT || ends_producer_id,
                                  .abort_free_epoch = one->abort_free_epoch,
+                                 .aborts = one->aborts,
                                  .topics = one->topics,
                                  .topic_count = one->topic_count};
         list_add_last(&t->decided, &one->decided);
@@ -187,6 +211,10 @@ static void prepare(struct txns *t, struct txn *one, const struct ending *e)
     struct transaction_log_value v = txn_value(t, one);
 
     one->last_epoch = e->bumps ? v.producer_epoch : TXN_NO_EPOCH;
+    if (!e->commit && !e->bumps && one->aborts == NULL &&
+        one->abort_free_epoch <= v.producer_epoch) {
+        one->aborts = txn_aborts_new(txns_memory(t)); /* the first abort of this epoch */
+    }
     one->abort_free_epoch = e->commit ? one->abort_free_epoch : v.producer_epoch + 1;
     if (e->bumps) {
         v.next_producer_id = v.producer_epoch >= TXN_EPOCH_LAST ? e->fresh_id : -1;

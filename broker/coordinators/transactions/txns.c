@@ -8,6 +8,7 @@
 #include "broker/coordinators/transactions/txns_internal.h"
 
 #include "base/log.h"
+#include "broker/coordinators/transactions/txn_aborts.h"
 
 /* Delay before expiry continues if its tombstones did not fit into one batch. */
 enum { EXPIRE_AGAIN_MS = 10 };
@@ -16,7 +17,7 @@ enum {
     KIND_BYTES = 2,
     VALUE_VERSION = 1,
     VALUE_VERSION_MAX = 1,
-    HEADERS_MAX = 6
+    HEADERS_MAX = 7
 };
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
@@ -24,6 +25,8 @@ enum {
 #define LAST_EPOCH_HEADER BYTES("weir.last.epoch")
 /* Likewise for txn.abort_free_epoch, unless that is 0. */
 #define ABORT_FREE_HEADER BYTES("weir.abort.free.epoch")
+/* Likewise for txn.aborts, unless that is NULL. */
+#define ABORTS_HEADER BYTES("weir.aborts")
 /* Likewise for txns_host.rebuilds. */
 #define REBUILDS_HEADER BYTES("weir.rebuilds")
 /* Likewise for txns_copy_count(). */
@@ -100,7 +103,7 @@ static int64_t txns_stamp_ms(const struct txns *t)
 
 static void *take_memory(struct txns *t, size_t bytes)
 {
-    return mem_counted_alloc(&t->base.host.memory[MEMORY_TRANSACTIONS].bytes, bytes);
+    return mem_counted_alloc(txns_memory(t), bytes);
 }
 
 static struct txn *txn_new(struct txns *t, struct bytes id)
@@ -132,6 +135,7 @@ static void txn_free(struct txns *t, struct txn *one)
     coordinator_timer_stop(&t->base, &one->timeout);
     coordinator_timer_stop(&t->base, &one->wait_timer);
     mem_counted_free(one->topics);
+    mem_counted_free(one->aborts);
     mem_counted_free((void *)(uintptr_t)one->id.at);
     mem_counted_free(one);
 }
@@ -202,6 +206,12 @@ static enum err apply(struct txns *t, struct bytes id, const struct transaction_
     one->topic_count = topics == NULL ? 0 : value->transaction_partitions.len;
     one->abort_free_epoch =
         value->producer_id == one->value.producer_id ? one->abort_free_epoch : 0;
+    if (value->producer_id != one->value.producer_id ||
+        value->producer_epoch != one->value.producer_epoch ||
+        value->producer_epoch == TXN_EPOCH_MAX) {
+        mem_counted_free(one->aborts);
+        one->aborts = NULL;
+    }
     one->value = *value;
     one->age = TXN_CURRENT;
     one->marked = one->covered = one->commit_deferred = false;
@@ -265,6 +275,10 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         headers[record.header_count++] =
             (struct record_header){ABORT_FREE_HEADER, arena_format(a, "%d", one->abort_free_epoch)};
     }
+    if (one != NULL && one->aborts != NULL) {
+        headers[record.header_count++] =
+            (struct record_header){ABORTS_HEADER, txn_aborts_encoded(one->aborts)};
+    }
     if (t->host.rebuilds > 0) {
         headers[record.header_count++] =
             (struct record_header){REBUILDS_HEADER, arena_format(a, "%d", t->host.rebuilds)};
@@ -309,21 +323,30 @@ static int16_t number_of(struct bytes b)
     return (int16_t)wire_load_u16(b.at);
 }
 
+/* Returns null if the header is missing. */
+static struct bytes header_value(const struct record *r, struct bytes key)
+{
+    struct bytes headers = r->headers;
+    struct record_header h;
+
+    while (record_header_next(&headers, &h)) {
+        if (bytes_equal(h.key, key)) {
+            return h.value;
+        }
+    }
+    return BYTES_NULL;
+}
+
 /* Returns `fallback` if the header is missing, or not a number from 0 to `max`. */
 static int64_t header_number(const struct record *r, struct bytes key, int64_t max,
                              int64_t fallback)
 {
-    struct bytes headers = r->headers;
-    struct record_header h;
+    const struct bytes value = header_value(r, key);
     int64_t number;
 
-    while (record_header_next(&headers, &h)) {
-        if (bytes_equal(h.key, key) && bytes_to_i64(h.value, &number) == OK && number >= 0 &&
-            number <= max) {
-            return number;
-        }
-    }
-    return fallback;
+    return value.len > 0 && bytes_to_i64(value, &number) == OK && number >= 0 && number <= max
+               ? number
+               : fallback;
 }
 
 /* For the records of older versions, only the time shows which restores they follow. */
@@ -376,6 +399,8 @@ static enum err load_record(struct txns *t, const struct batch_header *batch,
     one->age = txn_age_of(t, origin_of(batch, r));
     one->last_epoch = (int16_t)header_number(r, LAST_EPOCH_HEADER, TXN_EPOCH_MAX, TXN_NO_EPOCH);
     one->abort_free_epoch = (int32_t)header_number(r, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1, 0);
+    mem_counted_free(one->aborts);
+    one->aborts = txn_aborts_decode(txns_memory(t), header_value(r, ABORTS_HEADER));
     one->idle_stamp_ms =
         coordinator_record_stamp(&t->base, r->headers, value.transaction_last_update_timestamp_ms);
     return OK;

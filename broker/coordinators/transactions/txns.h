@@ -15,6 +15,7 @@
 #include "broker/coordinators/coordinator.h"
 
 struct txns;
+struct txn_aborts;
 
 struct txn_topic {
     struct bytes name;
@@ -35,6 +36,8 @@ struct txn_marking {
     bool may_be_outdated;
     bool next_is_open;        /* set by the host if a partition has the next transaction open */
     int32_t abort_free_epoch; /* no transaction of this producer epoch or a later one was aborted */
+    /* May be NULL. The host adds the positions of abort markers, and sends them with commit markers (txn_aborts.h). */
+    struct txn_aborts *aborts;
     const struct txn_topic *topics;
     int32_t topic_count;
     void *context; /* for the host's use; initially NULL */

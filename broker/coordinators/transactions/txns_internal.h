@@ -47,6 +47,7 @@ struct txn {
     int16_t last_epoch;
     /* No transaction of this producer epoch or a later one was aborted (see RECOVERY in broker/partition/marker.h). */
     int32_t abort_free_epoch;
+    struct txn_aborts *aborts; /* owned; NULL if this epoch has no aborts, or they are unknown */
     enum txn_age age;
     int64_t idle_stamp_ms; /* time of the last change, by the expiry clock */
     struct coordinator_timer
@@ -105,6 +106,10 @@ static inline void txn_rotate(struct transaction_log_value *v, int64_t fresh_id)
 static inline struct txns *txns_of(struct coordinator *c)
 {
     return CONTAINER_OF(c, struct txns, base);
+}
+static inline size_t *txns_memory(struct txns *t)
+{
+    return &t->base.host.memory[MEMORY_TRANSACTIONS].bytes;
 }
 /* Returns NULL if the id is unknown. */
 struct txn *txn_find(const struct txns *t, struct bytes id);
