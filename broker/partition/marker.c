@@ -5,7 +5,6 @@
 #include "broker/partition/marker.h"
 
 #include "base/log.h"
-#include "broker/controller/registration.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/partition_internal.h"
@@ -36,16 +35,6 @@ static bool is_late(const struct partition *p, struct marker *m)
     m->stand = partition_producer_fence(p, m->end.producer_id);
     return m->only_at && !producer_fence_equal(named, m->stand) &&
            m->end.producer_epoch <= producers_epoch(plog_producers(p->log), m->end.producer_id);
-}
-
-/* A returned disk has old metadata, so until its node has registered, a sole replica cannot distinguish it from a restart. */
-static bool may_await_recovery(const struct partition *p)
-{
-    const struct image_topic *t = image_topic_by_id(p->core->image, p->key.topic_id);
-    const bool is_sole = t != NULL && p->key.partition < t->partition_count &&
-                         t->partitions[p->key.partition].replica_count == 1;
-
-    return partition_awaits_recovery(p) || (is_sole && registration_is_awaited(p->core));
 }
 
 /* True if the producer has an open transaction here that it may have aborted. The producer must be loaded. */
@@ -83,7 +72,8 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     if (plog_load_producer(p->log, m->end.producer_id) != OK) {
         return KAFKA_NOT_ENOUGH_REPLICAS; /* the coordinator retries */
     }
-    if (m->end.commit && m->abort_free_epoch > 0 && may_await_recovery(p) && may_be_aborted(p, m)) {
+    if (m->end.commit && m->abort_free_epoch > 0 && partition_awaits_recovery(p) &&
+        may_be_aborted(p, m)) {
         return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     m->written = m->end;
@@ -118,7 +108,7 @@ static enum err append(struct partition *p, struct marker *m)
     if (e == OK) {
         m->offset = at.last_offset;
         /* Until its recovery, a returned disk has a lower leader epoch than the disk that may hold the aborted records. */
-        if (!m->end.commit && !m->bumped && !may_await_recovery(p)) {
+        if (!m->end.commit && !m->bumped && !partition_awaits_recovery(p)) {
             m->aborted_at = (struct marker_position){p->replica.role.epoch, m->offset};
         }
         partition_appended(p, batch.len);

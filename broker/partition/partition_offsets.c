@@ -63,8 +63,10 @@ enum kafka_error partition_check_stand(const struct partition *p, int64_t produc
     if (partition_may_have_lost_marker(p, producer_id)) {
         return KAFKA_INVALID_TXN_STATE;
     }
-    return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||
-                   producer_fence_equal(partition_producer_fence(p, producer_id), was)
+    if (transactions_begun_at(partition_transactions(p), producer_id) >= 0) {
+        return returned_disk_is_possible(p) ? KAFKA_NOT_ENOUGH_REPLICAS : KAFKA_NONE;
+    }
+    return producer_fence_equal(partition_producer_fence(p, producer_id), was)
                ? KAFKA_NONE
                : KAFKA_NOT_ENOUGH_REPLICAS;
 }

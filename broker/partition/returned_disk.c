@@ -4,6 +4,7 @@
  */
 #include "broker/partition/returned_disk.h"
 
+#include "broker/controller/registration.h"
 #include "broker/core/directories.h"
 #include "broker/partition/partition_internal.h"
 #include "protocol/election_type.h"
@@ -23,6 +24,17 @@ bool returned_disk_has_log(const struct core *c, const struct image_topic *topic
         }
     }
     return false;
+}
+
+bool returned_disk_is_possible(const struct partition *p)
+{
+    if (!registration_is_awaited(p->core)) {
+        return false;
+    }
+    const struct image_topic *t = image_topic_by_id(p->core->image, p->key.topic_id);
+
+    return t != NULL && p->key.partition < t->partition_count &&
+           t->partitions[p->key.partition].replica_count == 1;
 }
 
 struct image_takeover returned_disk_takeover(const struct core *c, const struct image_partition *p)

@@ -13,6 +13,8 @@
 /* Blocks. True if the partition has one replica, and this core has files of it. Call it only at startup. */
 bool returned_disk_has_log(const struct core *c, const struct image_topic *topic,
                            int32_t partition);
+/* True for a sole replica until its node has registered. A returned disk has old metadata, so it looks like a restart until then. */
+bool returned_disk_is_possible(const struct partition *p);
 /* Returns the partition's takeover. For a sole replica it returns none while another disk is registered. */
 struct image_takeover returned_disk_takeover(const struct core *c, const struct image_partition *p);
 /* Like plog_epoch_end(), but an epoch that the log has missed ends at the local log start. */

@@ -551,3 +551,44 @@ SCENARIO(a_recovered_log_commits_unless_it_lost_an_abort, SIM_FEW_SEEDS)
     cluster_stage_check(&m->stage);
     script_client_end(m->client);
 }
+
+/* The node cannot know yet whether another disk has ended the open transaction. */
+SCENARIO(sole_replicas_continue_no_transaction_before_they_register, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {"transaction.state.log.num.partitions",
+                                           "1",
+                                           "transaction.state.log.replication.factor",
+                                           "1",
+                                           "transaction.state.log.min.isr",
+                                           "1",
+                                           NULL};
+    struct script_producer as = {.transactional_id = BYTES("writer"), .topic = ORDERS};
+    struct model *m = ARENA_NEW(run->arena, struct model);
+
+    *m = (struct model){.stage = {.run = run, .count = BROKERS, .settings = settings}};
+    m->client = script_client_begin(&m->stage);
+    script_client_use_old_transactions(m->client);
+    run_step(m, &as, 'i');
+    m->broker = script_leader(m->client, TRANSACTION_LOG, 0);
+    script_create(m->client, &(struct script_topic){ORDERS, 1, {m->broker}, 1, {NULL}});
+    run_steps(m, &as, "w");
+    script_sleep(m->client, INTERRUPT_US_MAX);
+    for (int i = 0; i < BROKERS; i++) {
+        sim_node_power_off(m->stage.brokers[i].machine);
+        cluster_stage_down(&m->stage, i);
+    }
+    restart_with_disk(m, 0);
+    m->producer = as;
+    for (int i = 0; i < TRIES; i++) {
+        script_sleep(m->client, RETRY_US);
+        SCENARIO_CHECK(!try_write_record(m, m->broker), "the partition continues the transaction");
+        SCENARIO_CHECK(!try_add_partitions(m, m->broker), "the coordinator continues it");
+    }
+    for (int i = (m->broker + 1) % BROKERS; i != m->broker; i = (i + 1) % BROKERS) {
+        (void)sim_node_restart(m->stage.brokers[i].machine);
+        (void)cluster_stage_up(&m->stage, i);
+    }
+    run_steps(m, &as, "wc2");
+    cluster_stage_check(&m->stage);
+    script_client_end(m->client);
+}
