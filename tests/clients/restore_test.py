@@ -299,7 +299,8 @@ def a_heartbeat_counts_by_its_changes_and_not_by_its_age():
 
 
 def topic_keys(store):
-    return {path for path in store.glob("topics/**/*") if path.suffix == ".data" or path.name == "owner"}
+    """os.walk() skips a folder that the broker deletes meanwhile; glob() would fail."""
+    return {store / folder / name for folder, _, names in os.walk(store / "topics") for name in names if name.endswith(".data") or name == "owner"}
 
 
 def a_drill_takes_nothing_from_a_running_cluster():
