@@ -40,17 +40,21 @@ class Transactor(threading.Thread):
                 self.ends.append(tuple(line.split()))
                 self.changed.notify_all()
 
+    def last_errors(self):
+        with open(self.errors, encoding="utf-8", errors="replace") as errors:
+            return errors.read()[-2000:]
+
     def wait_for(self, count):
         with self.changed:
-            assert self.changed.wait_for(lambda: len(self.ends) >= count, PATIENCE_S), f"{len(self.ends)} transactions, not {count}"
+            assert self.changed.wait_for(lambda: len(self.ends) >= count, PATIENCE_S), (
+                f"{len(self.ends)} transactions, not {count}; status {self.process.poll()}: {self.last_errors()}")
             return len(self.ends)
 
     def end(self):
         self.process.stdin.close()  # until now it goes on beyond its count
         status = self.process.wait(timeout=PATIENCE_S)
         self.join(PATIENCE_S)
-        with open(self.errors, encoding="utf-8", errors="replace") as errors:
-            assert status == 0, f"the producer ended with {status}: {errors.read()[-2000:]}"
+        assert status == 0, f"the producer ended with {status}: {self.last_errors()}"
         return [int(number) for how, number in self.ends if how == "C"]
 
 
