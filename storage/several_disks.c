@@ -50,6 +50,12 @@ bool store_recover_has_orphans(const struct store_recovery *r, const struct stor
     if (home->metadata_seen) {
         return false;
     }
+    /* A rebuilt quorum empties the log on purpose, and keeps its vote. */
+    list_for_each (&home->stores[0]->logs, link) {
+        if (plog_note(CONTAINER_OF(link, const struct plog, link)).len > 0) {
+            return false;
+        }
+    }
     buf_init(&strays, NAMES_BYTES_MAX);
     (void)recovery_find_strays(r, &strays);
     const bool has_any = strays.len > 0;

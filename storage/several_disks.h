@@ -20,7 +20,7 @@ enum log_trace store_find_log(const struct store *s, const struct plog_config *c
 enum err store_keep_log(const struct store *s, const struct plog_key *key);
 /* Lets store_recover_end() remove unknown logs from `r` if it would do so from `home`, which has the metadata log. */
 void store_recover_follow(struct store_recovery *r, const struct store_recovery *home);
-/* Blocks. True if `home` has opened an empty metadata log, and `r` has the folder of a log that is not open. */
+/* Blocks. True if `home` has opened only a metadata log without records or a vote, and `r` has the folder of another log. */
 bool store_recover_has_orphans(const struct store_recovery *r, const struct store_recovery *home);
 /* Call before store_new() if the node can do without this disk. No core's thread then writes to it, so a hang cannot keep one from ending. */
 void store_recover_expendable(struct store_recovery *r);

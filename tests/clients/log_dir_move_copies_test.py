@@ -54,6 +54,9 @@ def folder_in(node, name):
 
 
 def restore(node):
+    """The tests imitate copies of a running node, which have no inventory. Renaming it marks it as outdated."""
+    for inventory in Path(node.data).glob("*/inventory"):
+        inventory.rename(inventory.with_suffix(".old"))
     weir(None, "cluster", "restore", *(word for name in ("data", "a", "b") for word in ("--data", f"{node.data}/{name}")), "--yes")
     node.start()
 
