@@ -24,7 +24,7 @@
 #define ID    BYTES("writer")
 
 enum {
-    BROKERS = 5, /* the first three have the coordinator's log */
+    BROKERS = 5, /* all are voters, so two have no controller */
     SURVIVOR = 2,
     DATA_BROKER = 3,
     PARTITIONS = 3,
@@ -301,15 +301,19 @@ static void restore_snapshot(struct model *m)
 /* Without a controller, the node cannot know whether all nodes are copies, or whether the quorum was rebuilt. */
 static void start_coordinator_first(struct model *m)
 {
-    takeover_power_on(&m->stage, SURVIVOR);
-    script_sleep(m->client, SETTLE_US);
-    const struct partition *p = script_replica(m->client, SURVIVOR, STATE, 0);
-
-    SCENARIO_CHECK(p == NULL || !machine_is_active(p->machine),
-                   "a restored coordinator runs before its node has registered");
-    for (int i = 1; i < BROKERS; i++) {
-        takeover_power_on(&m->stage, (SURVIVOR + i) % BROKERS);
+    for (int i = SURVIVOR; i <= DATA_BROKER; i++) {
+        takeover_power_on(&m->stage, i);
     }
+    script_sleep(m->client, SETTLE_US);
+    for (int i = SURVIVOR; i <= DATA_BROKER; i++) {
+        const struct partition *p = script_replica(m->client, i, STATE, 0);
+
+        SCENARIO_CHECK(p == NULL || !machine_is_active(p->machine),
+                       "a restored coordinator runs before its node has registered");
+    }
+    takeover_power_on(&m->stage, 0);
+    takeover_power_on(&m->stage, 1);
+    takeover_power_on(&m->stage, DATA_BROKER + 1);
 }
 
 /* Moves each node to a copy of its directory while the others run. That fences no producer. */
@@ -337,12 +341,17 @@ static void lose_cluster_unnoticed(struct model *m)
     for (int i = 0; i < BROKERS; i++) {
         takeover_power_off(&m->stage, i);
     }
-    for (int i = 1; i < BROKERS; i++) {
-        sim_disk_touch(sim_node_disk(m->stage.brokers[(SURVIVOR + i) % BROKERS].machine));
-        takeover_power_on(&m->stage, (SURVIVOR + i) % BROKERS);
+    takeover_power_on(&m->stage, DATA_BROKER);
+    takeover_power_on(&m->stage, DATA_BROKER + 1);
+    script_sleep(m->client, SETTLE_US);
+    for (int i = 0; i <= SURVIVOR; i++) {
+        sim_net_cut_both(m->stage.brokers[i].machine, m->stage.brokers[DATA_BROKER].machine);
+        sim_net_cut_both(m->stage.brokers[i].machine, m->stage.brokers[DATA_BROKER + 1].machine);
+        sim_disk_touch(sim_node_disk(m->stage.brokers[i].machine));
+        takeover_power_on(&m->stage, i);
     }
     script_sleep(m->client, SETTLE_US);
-    takeover_power_on(&m->stage, SURVIVOR);
+    sim_net_heal_all(m->stage.run->sim);
     script_sleep(m->client, SETTLE_US);
     require(m, try_restart);
     SCENARIO_CHECK(m->producer.id != old_id, "a producer id survives the restore");
@@ -458,11 +467,15 @@ SCENARIO(a_restored_coordinator_fences_its_producers_under_any_clock, SIM_FEW_SE
 {
     const int32_t replicas = run->seed % 2 == 0 ? 3 : 1;
 
-    run_model(run, &(struct script_topic){STATE, 1, {SURVIVOR, 0, 1}, replicas, {NULL}},
+    run_model(run,
+              &(struct script_topic){
+                  STATE, 1, {SURVIVOR, DATA_BROKER, DATA_BROKER + 1}, replicas, {NULL}},
               lose_cluster);
 }
 
 SCENARIO(a_coordinator_fences_its_producers_when_it_learns_of_copies, SIM_FEW_SEEDS)
 {
-    run_model(run, &(struct script_topic){STATE, 1, {SURVIVOR}, 1, {NULL}}, lose_cluster_unnoticed);
+    run_model(run,
+              &(struct script_topic){STATE, 1, {DATA_BROKER, DATA_BROKER + 1, SURVIVOR}, 3, {NULL}},
+              lose_cluster_unnoticed);
 }
