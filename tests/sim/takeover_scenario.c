@@ -126,6 +126,8 @@ static void lose_one(struct cluster_stage *s)
         takeover_power_on(s, victim);
     } else if (how == DISK_FAILS) { /* a failed write is not retried before a restart */
         cluster_stage_power_cut(s, victim);
+    } else if (how == DISK_HANGS) { /* a write of metadata may hang longer than the partition's */
+        sim_run_for(s->run->sim, HANG_US);
     }
 }
 
