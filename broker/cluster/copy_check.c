@@ -174,8 +174,8 @@ static enum err save_locked(struct env *env, const char *path, struct uuid direc
     if (!uuid_equal(id.directory_id, directory_id)) {
         return fail(ERR_NOT_FOUND, "another disk is mounted there now");
     }
-    TRY(sync_file_system(env,
-                         path)); /* a power loss could otherwise bring back an older checkpoint */
+    /* A power loss could otherwise bring back an older checkpoint. */
+    TRY(sync_file_system(env, path));
     TRY(inventory_save(env, path, &id.inventory));
     (void)env_unlink(env, join(path, OUTDATED_FILE, name));
     return identity_write(env, path, &id);

@@ -14,6 +14,7 @@
 /* An operator creates this file to use a copy although it is incomplete. */
 #define COPY_CHECK_OVERRIDE "accept-incomplete"
 
+/* COPY_MAY_LACK_LOGS is a copy without an inventory, or with the override. */
 enum copy_kind { COPY_NONE, COPY_COMPLETE, COPY_MAY_LACK_LOGS };
 
 /* Checks a directory that is known to be a copy, and syncs its file system. */
@@ -25,7 +26,7 @@ enum err copy_check_if_copied(struct env *env, const char *path, const struct id
  * A full disk is no error. */
 enum err copy_check_end(struct env *env, const char *path, struct identity *id,
                         enum copy_kind kind);
-/* Returns ERR_USAGE if the metadata log is empty although a directory has logs, which would be removed as those of deleted topics.
+/* Returns ERR_USAGE if the metadata log has no records and no vote, although a directory has logs. They would be removed as strays.
  * Call it when only the metadata log is open. The override does not apply. */
 enum err copy_check_metadata(const struct node *n);
 /* Saves the inventory of each online directory, after all stores have closed without an error. Only logs a failure. */

@@ -12,7 +12,8 @@ enum err directories_find_home(struct env *env, const struct config *config, str
 /* Returns log.dirs, or an empty list if --data overrides it. */
 struct bytes directories_listed(const struct node *n);
 /* Sets n->directories if the node has, or has had, several. Checks, formats and locks them, and reads their journals. The home must be
- * locked and its history loaded; `home` is updated. A directory that cannot be used is offline, which is no error. */
+ * locked and its history loaded; `home` is updated. A directory that cannot be used is offline, which is no error.
+ * An incomplete copy is ERR_USAGE. `home_kind` is from copy_check_if_copied(). */
 enum err directories_open(struct node *n, struct identity *home, enum copy_kind home_kind);
 /* Ends their recovery. Call it when all logs are open, before store_recover_end() of the home. */
 enum err directories_end_recovery(struct node *n);

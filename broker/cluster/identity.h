@@ -2,8 +2,8 @@
  * cluster, how often it was started.
  *
  * <data>/meta.properties, in the form of Kafka's file of that name (version, node.id, cluster.id,
- * directory.id), and a last line with the CRC-32C of what stands before it. Written when the directory is fresh, and
- * again by each start after an unclean end.
+ * directory.id), and a last line with the CRC-32C of what stands before it. It is rewritten whenever a field changes,
+ * which includes most startups and clean shutdowns.
  */
 #pragma once
 

@@ -127,7 +127,8 @@ static inline bool producer_fence_equal(struct producer_fence a, struct producer
 /* True if the producer's open transaction began before a forced recovery or a restore, which may have lost its marker. */
 bool partition_may_have_lost_marker(const struct partition *p, int64_t producer_id);
 /* Checks that the partition is still in the producer's transaction. Retry after NOT_LEADER_OR_FOLLOWER (a new epoch) and
- * NOT_ENOUGH_REPLICAS (a marker has arrived). INVALID_TXN_STATE: the open transaction is from before a forced recovery. */
+ * NOT_ENOUGH_REPLICAS (a marker has arrived, or returned_disk_is_possible()).
+ * INVALID_TXN_STATE: the open transaction is from before a forced recovery. */
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
                                        struct producer_fence was);
 
