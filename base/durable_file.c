@@ -87,3 +87,16 @@ enum err small_file_read(struct env *env, const char *dir, const char *name, voi
     (void)env_close(env, file);
     return e;
 }
+
+bool small_file_exists(struct env *env, const char *dir, const char *name)
+{
+    uint8_t byte;
+    size_t len;
+
+    return small_file_read(env, dir, name, &byte, sizeof(byte), &len) == OK;
+}
+
+const char *small_file_path(const char *dir, const char *name, char out[ENV_PATH_BYTES])
+{
+    return path_of(dir, name, "", out) == OK ? out : "";
+}

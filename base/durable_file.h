@@ -16,3 +16,7 @@ enum err small_file_write(struct env *env, const char *dir, const char *name, st
 /* Blocks. Reads at most `max` bytes and sets *len to their number. Returns ERR_NOT_FOUND if the file does not exist. */
 enum err small_file_read(struct env *env, const char *dir, const char *name, void *at, size_t max,
                          size_t *len);
+/* Blocks. True if the file exists and can be read. */
+bool small_file_exists(struct env *env, const char *dir, const char *name);
+/* Returns `out`, filled with the file's path. If that is too long, returns "", which no file has. */
+const char *small_file_path(const char *dir, const char *name, char out[ENV_PATH_BYTES]);

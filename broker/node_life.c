@@ -312,6 +312,7 @@ static enum err identify(struct node *n, struct home *home)
     TRY(history_keeper_load(n, (uint32_t)id.starts));
     TRY(directories_open(n, &id, home->kind));
     TRY(copy_check_end(n->env, n->data_dir, &id, home->kind));
+    copy_check_forget(n->env, n->data_dir, home->kind);
     TRY(only_others_are_unclean(n) ? unclean_end_count(n, &id) : OK);
     n->unclean_ends = id.unclean_ends;
     home->id = id;
@@ -384,6 +385,7 @@ static enum err data_open(struct node *n)
     TRY(identity_check(n->env, n->data_dir, n->broker_id, config_text(n->config, CONFIG_CLUSTER_ID),
                        &home.id));
     TRY(copy_check_if_copied(n->env, n->data_dir, &home.id, &home.kind));
+    TRY(copy_check_accept(n->env, n->data_dir, &home.id, home.kind));
     home.is_new = uuid_is_zero(home.id.directory_id) && home.kind == COPY_NONE;
     TRY(env_lane_new(n->env, "read", MAX(n->core_count, (int)READ_LANE_WIDTH_MIN), &n->read_lane));
     TRY(env_lane_new(n->env, "slow", SLOW_LANE_WIDTH, &n->slow_lane));

@@ -6,7 +6,6 @@
 #include "broker/cluster/copied_directory.h"
 
 #include "base/mem.h"
-#include "broker/cluster/copy_check.h"
 #include "broker/cluster/history_file.h"
 #include "broker/core/clock_file.h"
 #include "broker/image/cluster_identity.h"
@@ -48,7 +47,7 @@ enum err copied_directory_open(struct env *env, const char *path, struct bytes f
     e = env_lock(env, lock, &out->lock);
     TRY(e == ERR_EXISTS ? fail(e, "a broker is using %s: stop it first", path) : e);
     e = identity_read(env, path, &out->found);
-    e = e == OK ? copy_check(env, path, &out->found) : e;
+    e = e == OK ? copy_check(env, path, &out->found, &out->kind) : e;
     if (e != OK) {
         copied_directory_close(out);
         return e;
@@ -84,8 +83,9 @@ enum err copied_directory_add(struct copied_directory *d, const char *path)
     e = env_lock(d->env, lock, &m.lock);
     TRY(e == ERR_EXISTS ? fail(e, "a broker is using %s: stop it first", path) : e);
     m.id.copy_id = d->planned.copy_id;
+    e = copy_check(d->env, path, &m.id, &m.kind);
     d->members[d->member_count++] = m;
-    return copy_check(d->env, path, &m.id);
+    return e;
 }
 
 bool copied_directory_gets_new_id(const struct copied_directory *d)
@@ -125,11 +125,15 @@ static enum err mark_restoring(const struct copied_directory *d)
 
 enum err copied_directory_commit(const struct copied_directory *d)
 {
+    TRY(copy_check_accept(d->env, d->path, &d->found, d->kind));
     /* Write the identity even if it is unchanged: a killed command may have renamed the file without syncing the directory. */
     TRY(identity_write(d->env, d->path, &d->planned));
     TRY(mark_restoring(d));
     for (int i = 0; i < d->member_count; i++) {
-        TRY(identity_write(d->env, d->members[i].path, &d->members[i].id));
+        const struct copied_member *m = &d->members[i];
+
+        TRY(copy_check_accept(d->env, m->path, &m->id, m->kind));
+        TRY(identity_write(d->env, m->path, &m->id));
     }
     return OK;
 }

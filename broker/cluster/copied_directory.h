@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "broker/cluster/identity.h"
+#include "broker/cluster/copy_check.h"
 #include "broker/core/directories.h"
 
 struct copied_directory {
@@ -16,11 +16,13 @@ struct copied_directory {
     struct env *env;
     const char *path;
     int lock;
+    enum copy_kind kind;
     int member_count;
     struct copied_member {
         const char *path;
         struct identity id;
         int lock;
+        enum copy_kind kind;
     } members[DIRECTORY_COUNT_MAX];
 };
 

@@ -12,22 +12,7 @@
 #include "broker/cluster/inventory.h"
 #include "broker/core/feature_level.h"
 
-#include <stdio.h>
-
 #define OUTDATED_FILE INVENTORY_FILE ".old"
-
-static const char *join(const char *dir, const char *name, char out[ENV_PATH_BYTES])
-{
-    return snprintf(out, ENV_PATH_BYTES, "%s/%s", dir, name) < ENV_PATH_BYTES ? out : "";
-}
-
-static bool has_file(struct env *env, const char *dir, const char *name)
-{
-    uint8_t byte;
-    size_t len;
-
-    return small_file_read(env, dir, name, &byte, sizeof(byte), &len) == OK;
-}
 
 static bool lacks_folder(struct env *env, const char *dir, const char *name)
 {
@@ -35,7 +20,7 @@ static bool lacks_folder(struct env *env, const char *dir, const char *name)
     struct buf names;
 
     buf_init(&names, ENV_PATH_BYTES);
-    const enum err e = env_list(env, join(dir, name, path), &names);
+    const enum err e = env_list(env, small_file_path(dir, name, path), &names);
 
     buf_deinit(&names);
     return e == ERR_NOT_FOUND;
@@ -46,7 +31,7 @@ static enum err sync_file_system(struct env *env, const char *dir)
     char path[ENV_PATH_BYTES];
     int file;
 
-    TRY(env_open(env, join(dir, "meta.properties", path), ENV_OPEN_READ, &file));
+    TRY(env_open(env, small_file_path(dir, "meta.properties", path), ENV_OPEN_READ, &file));
     const enum err e = env_sync_all(env, file);
 
     (void)env_close(env, file);
@@ -65,13 +50,32 @@ static enum err fail_incomplete(const char *path, const char *name)
 
 static bool has_inventory(struct env *env, const char *path, const struct identity *id)
 {
-    return id->inventory > 0 &&
-           (has_file(env, path, INVENTORY_FILE) || !has_file(env, path, OUTDATED_FILE));
+    return id->inventory > 0 && (small_file_exists(env, path, INVENTORY_FILE) ||
+                                 !small_file_exists(env, path, OUTDATED_FILE));
 }
 
-static enum err compare(struct env *env, const char *path, const struct identity *id)
+static bool is_one_of_several(const struct identity *id)
 {
-    const bool is_one_of_several = id->has_roster || !uuid_is_zero(id->home);
+    return id->has_roster || !uuid_is_zero(id->home);
+}
+
+static enum err check_finished(struct env *env, const char *path)
+{
+    char name[ENV_PATH_BYTES];
+
+    TRY(copy_find_unfinished(env, path, name));
+    return name[0] == '\0' ? OK
+                           : fail(ERR_USAGE,
+                                  "%s may be an incomplete copy: remove it and repeat 'cp -a', or "
+                                  "check it and create "
+                                  "the file '" COPY_CHECK_OVERRIDE
+                                  "' in it. It has no inventory, and a new time on %s",
+                                  path, name);
+}
+
+static enum err compare(struct env *env, const char *path, const struct identity *id,
+                        enum copy_kind kind)
+{
     struct inventory_row wrong;
 
     if (has_inventory(env, path, id)) {
@@ -79,23 +83,46 @@ static enum err compare(struct env *env, const char *path, const struct identity
 
         return e == ERR_CORRUPT ? fail_incomplete(path, wrong.name) : e;
     }
-    /* Some backup tools omit empty folders, and such a backup of an older release must still start. */
-    if ((is_one_of_several || id->starts > 0) && lacks_folder(env, path, "topics")) {
+    if ((is_one_of_several(id) || id->starts > 0) && lacks_folder(env, path, "topics")) {
         return fail_incomplete(path, "topics/");
     }
-    return is_one_of_several && lacks_folder(env, path, "journal")
-               ? fail_incomplete(path, "journal/")
-               : OK;
+    /* Some backup tools omit empty folders and file times, and older releases accept such a copy. */
+    if (!is_one_of_several(id)) {
+        return OK;
+    }
+    if (lacks_folder(env, path, "journal")) {
+        return fail_incomplete(path, "journal/");
+    }
+    return kind == COPY_NONE ? OK : check_finished(env, path);
 }
 
-enum err copy_check(struct env *env, const char *path, const struct identity *id)
+static enum copy_kind kind_of(struct env *env, const char *path, const struct identity *id)
 {
-    TRY(has_file(env, path, COPY_CHECK_OVERRIDE) ? OK : compare(env, path, id));
+    if (small_file_exists(env, path, COPY_CHECK_OVERRIDE)) {
+        return COPY_MAY_LACK_LOGS;
+    }
+    if (!copy_has_signs(env, path, id->inventory > 0 || id->has_roster || id->step > 0)) {
+        return COPY_NONE;
+    }
+    return has_inventory(env, path, id) ? COPY_COMPLETE : COPY_MAY_LACK_LOGS;
+}
+
+static enum err compare_and_sync(struct env *env, const char *path, const struct identity *id,
+                                 enum copy_kind kind)
+{
+    TRY(small_file_exists(env, path, COPY_CHECK_OVERRIDE) ? OK : compare(env, path, id, kind));
     const enum err e = sync_file_system(env, path);
 
     return e == OK ? OK
                    : fail(e, "cannot sync the copy %s (%s): check its disk, and copy it again",
                           path, err_text(e));
+}
+
+enum err copy_check(struct env *env, const char *path, const struct identity *id,
+                    enum copy_kind *out)
+{
+    *out = kind_of(env, path, id);
+    return compare_and_sync(env, path, id, *out);
 }
 
 enum err copy_check_if_copied(struct env *env, const char *path, const struct identity *id,
@@ -107,18 +134,20 @@ enum err copy_check_if_copied(struct env *env, const char *path, const struct id
     if (uuid_is_zero(id->directory_id)) {
         TRY(inventory_finds_logs(env, path, &has_logs));
         *out = has_logs ? COPY_MAY_LACK_LOGS : COPY_NONE;
-        return !has_logs || has_file(env, path, COPY_CHECK_OVERRIDE)
+        return !has_logs || small_file_exists(env, path, COPY_CHECK_OVERRIDE)
                    ? OK
                    : fail_incomplete(path, "meta.properties");
     }
-    const bool is_overridden = has_file(env, path, COPY_CHECK_OVERRIDE);
+    *out = kind_of(env, path, id);
+    return *out == COPY_NONE ? OK : compare_and_sync(env, path, id, *out);
+}
 
-    if (!is_overridden &&
-        !copy_has_signs(env, path, id->inventory > 0 || id->has_roster || id->step > 0)) {
-        return OK;
-    }
-    *out = !is_overridden && has_inventory(env, path, id) ? COPY_COMPLETE : COPY_MAY_LACK_LOGS;
-    return copy_check(env, path, id);
+enum err copy_check_accept(struct env *env, const char *path, const struct identity *id,
+                           enum copy_kind kind)
+{
+    const enum err e = kind != COPY_NONE && is_one_of_several(id) ? copy_mark(env, path) : OK;
+
+    return e == ERR_NOSPACE ? OK : e;
 }
 
 enum err copy_check_end(struct env *env, const char *path, struct identity *id, enum copy_kind kind)
@@ -132,20 +161,30 @@ enum err copy_check_end(struct env *env, const char *path, struct identity *id, 
     const enum err e = identity_write(env, path, id);
 
     if (e == ERR_NOSPACE) {
-        (void)env_rename(env, join(path, INVENTORY_FILE, name),
-                         join(path, OUTDATED_FILE, outdated));
+        (void)env_rename(env, small_file_path(path, INVENTORY_FILE, name),
+                         small_file_path(path, OUTDATED_FILE, outdated));
         (void)env_sync_dir(env, path);
     } else {
         TRY(e);
-        (void)env_unlink(env, join(path, INVENTORY_FILE, name));
+        (void)env_unlink(env, small_file_path(path, INVENTORY_FILE, name));
     }
-    if (kind != COPY_NONE && has_file(env, path, COPY_CHECK_OVERRIDE)) {
+    return OK;
+}
+
+void copy_check_forget(struct env *env, const char *path, enum copy_kind kind)
+{
+    char name[ENV_PATH_BYTES];
+
+    if (kind == COPY_NONE) {
+        return;
+    }
+    if (small_file_exists(env, path, COPY_CHECK_OVERRIDE)) {
         log_warn(
             "using a copy that may be incomplete, because it has the file " COPY_CHECK_OVERRIDE,
             "path=%s", path);
-        (void)env_unlink(env, join(path, COPY_CHECK_OVERRIDE, name));
+        (void)env_unlink(env, small_file_path(path, COPY_CHECK_OVERRIDE, name));
     }
-    return OK;
+    copy_unmark(env, path);
 }
 
 enum err copy_check_metadata(const struct node *n)
@@ -177,7 +216,7 @@ static enum err save_locked(struct env *env, const char *path, struct uuid direc
     /* A power loss could otherwise bring back an older checkpoint. */
     TRY(sync_file_system(env, path));
     TRY(inventory_save(env, path, &id.inventory));
-    (void)env_unlink(env, join(path, OUTDATED_FILE, name));
+    (void)env_unlink(env, small_file_path(path, OUTDATED_FILE, name));
     return identity_write(env, path, &id);
 }
 
@@ -187,7 +226,7 @@ static enum err save(struct env *env, const char *path, struct uuid directory_id
     char name[ENV_PATH_BYTES];
     int lock;
 
-    TRY(env_lock(env, join(path, "lock", name), &lock));
+    TRY(env_lock(env, small_file_path(path, "lock", name), &lock));
     const enum err e = save_locked(env, path, directory_id);
 
     (void)env_close(env, lock);

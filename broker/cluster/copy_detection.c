@@ -3,6 +3,7 @@
  * KEPT TIMES  After `cp -a`, `rsync -a` or `tar`, the clock file was created later than it was modified.
  * NEW TIMES   After `cp -r` or `scp`, the lock file has a new modification time. The broker never writes to the lock file, and keeps
  *             its time in <data>/lock-time, as a decimal number of nanoseconds.
+ * FINISHED    The tools that keep times set them when a file or folder is complete. So an interrupted one leaves a new time behind.
  * ORDER       A run removes both signs, so the finding is saved first.
  */
 #include "broker/cluster/copy_detection.h"
@@ -12,44 +13,47 @@
 
 #include <stdio.h>
 
-enum { TIME_TEXT_BYTES = 24 };
+enum { TIME_TEXT_BYTES = 24, NAMES_BYTES_MAX = 256 << 20 };
 
-static const char time_file[] = "lock-time";
-
-static const char *path_of(const char *data_dir, const char *name, char out[ENV_PATH_BYTES])
-{
-    return snprintf(out, ENV_PATH_BYTES, "%s/%s", data_dir, name) < ENV_PATH_BYTES ? out : "";
-}
+static const char time_file[] = "lock-time", mark_file[] = "copy-accepted",
+                  probe_file[] = "time-probe";
 
 /* Returns 0 if no time is saved or the file is unreadable. */
-static uint64_t load_time(struct env *env, const char *data_dir)
+static uint64_t load_time(struct env *env, const char *data_dir, const char *name)
 {
     uint8_t text[TIME_TEXT_BYTES];
     size_t len = 0;
     int64_t ns = 0;
 
-    return small_file_read(env, data_dir, time_file, text, sizeof(text), &len) == OK &&
+    return small_file_read(env, data_dir, name, text, sizeof(text), &len) == OK &&
                    bytes_to_i64((struct bytes){text, len}, &ns) == OK
                ? (uint64_t)ns
                : 0;
 }
 
-/* A full disk must not prevent the startup. The next startup tries again. */
-static void save_time(struct env *env, const char *data_dir, uint64_t ns)
+static enum err save_time(struct env *env, const char *data_dir, const char *name, uint64_t ns)
 {
     char text[TIME_TEXT_BYTES];
 
     (void)snprintf(text, sizeof(text), "%" PRId64, (int64_t)ns);
-    (void)small_file_write(env, data_dir, time_file, bytes_of(text));
+    return small_file_write(env, data_dir, name, bytes_of(text));
+}
+
+static uint64_t lock_time(struct env *env, const char *data_dir)
+{
+    char path[ENV_PATH_BYTES];
+
+    return env_modified_ns(env, small_file_path(data_dir, "lock", path));
 }
 
 bool copy_detect(struct env *env, const char *data_dir, struct history_file *history)
 {
     char path[ENV_PATH_BYTES];
-    const uint64_t lock_ns = env_modified_ns(env, path_of(data_dir, "lock", path));
-    const uint64_t saved_ns = lock_ns == 0 ? 0 : load_time(env, data_dir);
+    const uint64_t lock_ns = lock_time(env, data_dir);
+    const uint64_t saved_ns = lock_ns == 0 ? 0 : load_time(env, data_dir, time_file);
     const bool has_new_times = saved_ns != 0 && saved_ns != lock_ns;
-    const bool has_sign = has_new_times || env_is_copy(env, path_of(data_dir, "clock", path));
+    const bool has_sign =
+        has_new_times || env_is_copy(env, small_file_path(data_dir, "clock", path));
     enum err e = OK;
 
     if (has_sign) {
@@ -59,14 +63,14 @@ bool copy_detect(struct env *env, const char *data_dir, struct history_file *his
         e = history_file_write(env, data_dir, history);
         /* If a file that was just written looks copied too, this file system's creation times mean nothing. */
         history->is_copied =
-            is_certain || e != OK || !env_is_copy(env, path_of(data_dir, "history", path));
+            is_certain || e != OK || !env_is_copy(env, small_file_path(data_dir, "history", path));
     }
     if (has_sign && history->is_copied) {
         log_info("the data directory was copied, so new schema ids and producer ids may skip ahead",
                  "path=%s", data_dir);
     }
     if (e == OK && saved_ns != lock_ns) {
-        save_time(env, data_dir, lock_ns);
+        (void)save_time(env, data_dir, time_file, lock_ns); /* the next startup tries again */
     }
     return has_sign;
 }
@@ -75,23 +79,107 @@ bool copy_has_signs(struct env *env, const char *path, bool had_time)
 {
     char name[ENV_PATH_BYTES];
 
-    if (env_is_copy(env, path_of(path, "meta.properties", name))) {
+    if (env_is_copy(env, small_file_path(path, "meta.properties", name)) ||
+        small_file_exists(env, path, mark_file)) {
         return true;
     }
     if (env_modified_ns(env, name) == 0) { /* the file system has no times */
         return false;
     }
-    const uint64_t saved_ns = load_time(env, path);
+    const uint64_t saved_ns = load_time(env, path, time_file);
 
-    return saved_ns == 0 ? had_time : saved_ns != env_modified_ns(env, path_of(path, "lock", name));
+    return saved_ns == 0 ? had_time : saved_ns != lock_time(env, path);
 }
 
 void copy_save_lock_time(struct env *env, const char *path)
 {
-    char name[ENV_PATH_BYTES];
-    const uint64_t lock_ns = env_modified_ns(env, path_of(path, "lock", name));
+    const uint64_t lock_ns = lock_time(env, path);
 
-    if (lock_ns != 0 && lock_ns != load_time(env, path)) {
-        save_time(env, path, lock_ns);
+    if (lock_ns != 0 && lock_ns != load_time(env, path, time_file)) {
+        (void)save_time(env, path, time_file, lock_ns);
     }
+}
+
+/* ---- unfinished copies ---- */
+
+/* `depth` is the number of levels below `name` that are searched. A missing name is skipped. */
+/* NOLINTNEXTLINE(misc-no-recursion): `depth` limits it */
+static enum err find_new_time(struct env *env, const char *dir, const char *name, int depth,
+                              char out[ENV_PATH_BYTES])
+{
+    char path[ENV_PATH_BYTES];
+    struct buf names;
+    const bool has_old_time = env_is_copy(env, small_file_path(dir, name, path));
+
+    buf_init(&names, NAMES_BYTES_MAX);
+    enum err e = depth > 0 ? env_list(env, path, &names) : OK;
+
+    if (!has_old_time && e != ERR_NOT_FOUND) {
+        (void)snprintf(out, ENV_PATH_BYTES, "%s", name);
+    }
+    e = e == ERR_NOT_FOUND || e == ERR_USAGE ? OK : e;
+    for (size_t at = 0; e == OK && out[0] == '\0' && at < names.len;) {
+        const char *child = (const char *)names.at + at;
+
+        e = find_new_time(env, dir, small_file_path(name, child, path), depth - 1, out);
+        at += strlen(child) + 1;
+    }
+    buf_deinit(&names);
+    return e;
+}
+
+/* On such a file system, the original itself looks like a copy. */
+static bool new_files_look_copied(struct env *env, const char *dir)
+{
+    char path[ENV_PATH_BYTES];
+
+    if (small_file_write(env, dir, probe_file, BYTES("\n")) != OK) {
+        return false;
+    }
+    const bool looks_copied = env_is_copy(env, small_file_path(dir, probe_file, path));
+
+    (void)env_unlink(env, path);
+    return looks_copied;
+}
+
+/* A mark that was copied with the directory says nothing about this copy. */
+static bool has_own_mark(struct env *env, const char *dir)
+{
+    char path[ENV_PATH_BYTES];
+
+    return small_file_exists(env, dir, mark_file) &&
+           !env_is_copy(env, small_file_path(dir, mark_file, path)) &&
+           load_time(env, dir, mark_file) == lock_time(env, dir);
+}
+
+enum err copy_find_unfinished(struct env *env, const char *path, char out[ENV_PATH_BYTES])
+{
+    static const struct {
+        const char *name;
+        int depth;
+    } folders[] = {{"journal", 1}, {"metadata", 1}, {"replicas", 1}, {"topics", 3}};
+
+    out[0] = '\0';
+    if (has_own_mark(env, path)) {
+        return OK;
+    }
+    for (size_t i = 0; i < COUNT_OF(folders) && out[0] == '\0'; i++) {
+        TRY(find_new_time(env, path, folders[i].name, folders[i].depth, out));
+    }
+    if (out[0] != '\0' && new_files_look_copied(env, path)) {
+        out[0] = '\0';
+    }
+    return OK;
+}
+
+enum err copy_mark(struct env *env, const char *path)
+{
+    return save_time(env, path, mark_file, lock_time(env, path));
+}
+
+void copy_unmark(struct env *env, const char *path)
+{
+    char name[ENV_PATH_BYTES];
+
+    (void)env_unlink(env, small_file_path(path, mark_file, name));
 }

@@ -14,10 +14,7 @@ enum { PATIENCE_MS = 10 * 1000 };
 
 bool directory_is_confirmed(struct env *env, const char *path)
 {
-    uint8_t byte;
-    size_t len;
-
-    return small_file_read(env, path, DIRECTORY_NEW_DISK, &byte, sizeof(byte), &len) == OK;
+    return small_file_exists(env, path, DIRECTORY_NEW_DISK);
 }
 
 enum err directory_unconfirm(struct env *env, const char *path)

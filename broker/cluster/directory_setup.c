@@ -7,6 +7,7 @@
  */
 #include "broker/cluster/directory_setup.h"
 
+#include "base/durable_file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/cluster/copy_detection.h"
@@ -105,6 +106,14 @@ static enum err add_row(const struct node *n, struct uuid id, int32_t step)
     return roster_write(n->env, n->data_dir, saved);
 }
 
+/* Adds a row that no further directory matches, so that one counts as missing. It has the home's id. */
+static enum err keep_missing_logs_offline(const struct node *n)
+{
+    return roster_step(&n->directories->roster->saved, n->directory_id) >= 0
+               ? OK
+               : add_row(n, n->directory_id, 0);
+}
+
 /* For a directory that names another home. Changes id->home if it is admitted now. */
 static enum err adopt(const struct node *n, const struct directory *d, struct identity *id)
 {
@@ -185,17 +194,11 @@ static enum err identify(const struct node *n, int at)
         set_offline(
             d, "it is an older copy: mount the right disk, or see 'weir cluster restore --help'");
     } else {
-        /* A replica may be in none of the copies if they are from different moments. A row without a directory keeps it offline. */
-        TRY(id.step < step || id.step > step + 1 ? add_row(n, uuid_draw(n->env), 0) : OK);
+        /* A replica may be in none of the copies if they are from different moments. */
+        TRY(id.step < step || id.step > step + 1 ? keep_missing_logs_offline(n) : OK);
         all->roster->members[at] = id;
     }
     return OK;
-}
-
-static const char *path_in(const struct directory *d, const char *name, char out[ENV_PATH_BYTES])
-{
-    (void)snprintf(out, ENV_PATH_BYTES, "%.900s/%.100s", d->path, name);
-    return out;
 }
 
 /* Returns OK if a directory without an identity may get one. */
@@ -205,7 +208,7 @@ static enum err check_new(const struct node *n, const struct directory *d)
     struct buf names;
 
     buf_init(&names, ENV_PATH_BYTES);
-    const enum err e = env_list(n->env, path_in(d, "topics", path), &names);
+    const enum err e = env_list(n->env, small_file_path(d->path, "topics", path), &names);
     const bool is_empty = e == ERR_NOT_FOUND || (e == OK && names.len == 0);
 
     buf_deinit(&names);
@@ -227,6 +230,7 @@ static enum err lock_and_format(const struct node *n, int at, enum copy_kind kin
     char path[ENV_PATH_BYTES];
 
     TRY(uuid_is_zero(member->directory_id) ? check_new(n, d) : OK);
+    TRY(copy_check_accept(n->env, d->path, member, kind));
     TRY(store_recover(n->env, d->path, &d->recovery));
     TRY(copy_check_end(n->env, d->path, member, kind));
     copy_save_lock_time(n->env, d->path);
@@ -242,7 +246,7 @@ static enum err lock_and_format(const struct node *n, int at, enum copy_kind kin
         log_info("added a log directory", "path=%s", d->path);
     }
     if (!n->directories->roster->is_home_confirmed) {
-        (void)env_unlink(n->env, path_in(d, DIRECTORY_NEW_DISK, path));
+        (void)env_unlink(n->env, small_file_path(d->path, DIRECTORY_NEW_DISK, path));
     }
     return OK;
 }
@@ -352,8 +356,12 @@ static enum err open_all(const struct node *n, bool may_lack_logs)
             has_place = has_place || d->takes_replicas;
         }
     }
-    /* A row without a directory keeps the logs that were not copied from restarting empty. */
-    TRY(may_lack_logs && !lacks_member(all) ? add_row(n, uuid_draw(n->env), 0) : OK);
+    TRY(may_lack_logs ? keep_missing_logs_offline(n) : OK);
+    for (int i = 1; i < all->count; i++) {
+        if (!all->at[i].status.is_offline) {
+            copy_check_forget(n->env, all->at[i].path, kinds[i]);
+        }
+    }
     all->is_incomplete = all->is_incomplete || lacks_member(all);
     return has_place ? OK : fail(ERR_IO, "all log directories are offline");
 }

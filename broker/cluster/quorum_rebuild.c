@@ -123,6 +123,7 @@ static enum err open_node(struct quorum_rebuild *r, struct env *env, const char 
     enum copy_kind kind;
 
     TRY(copy_check_if_copied(env, data_dir, &r->id, &kind));
+    TRY(copy_check_accept(env, data_dir, &r->id, kind));
     TRY(config_new(&r->config));
     TRY(node_new(&(struct node_options){.env = env,
                                         .config = r->config,

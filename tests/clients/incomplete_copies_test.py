@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Copies of log directories that were interrupted, or have not reached their disk."""
 import shutil
+import signal
 from pathlib import Path
 
 from disk.mounted import EXT4, Disk, inside
@@ -93,13 +94,33 @@ def a_copy_after_a_crash_has_no_inventory(node):
     restart(node, "data", "a", "b")
     on_home = placed(node, "t")["data"]
     node.kill9()
-    for omitted, why in (("topics", "of topics/"), ("journal", "of journal/"), ("topics/*", "metadata log is missing")):
+    for omitted, why in (("topics", "of topics/"), ("journal", "of journal/"), ("topics/t", "new time on topics")):
         copy(node, "data", omitted)
         for _ in range(2):
             assert why in refusal(restart, node, "copy", "a", "b")
-    copy(node, "data", "topics/t")
-    restart(node, "copy", "a", "b")
+    (copy(node, "data", "topics/*") / "accept-incomplete").touch()
+    assert "metadata log is missing" in refusal(restart, node, "copy", "a", "b")
+    (copy(node, "data", "topics/t") / "accept-incomplete").touch()
+    for others in (("a",), ("a", "b")):  # a disk that is missing at the same time must not hide the loss
+        restart(node, "copy", *others)
     assert offline(node, "t") == on_home
+
+
+def a_killed_cp_after_a_crash_is_refused(node):
+    grown(node)
+    node.kill9()
+    target = copy(node, "a", option="-r")
+    assert "no inventory" in refusal(restart, node, "data", "copy", "b")
+    shutil.rmtree(target)
+    target.mkdir()
+    run("cp", "-a", *(str(one) for one in Path(node.data, "a").iterdir() if one.name != "journal"), str(target))
+    run("prlimit", "--core=0", "--fsize=4096", "cp", "-a", f"{node.data}/a/journal", str(target), expect=-signal.SIGXFSZ)
+    run(CLI, "log", "verify", str(target), expect=7)
+    run(WEIR, "cluster", "restore", "--yes", *(f"--data={node.data}/{one}" for one in ("data", "copy", "b")), expect=1)
+    assert "new time on journal" in refusal(restart, node, "data", "copy", "b")
+    copy(node, "a")
+    restart(node, "data", "copy", "b")
+    assert offline(node, "t") == []
 
 
 def a_copy_survives_a_power_loss():
@@ -126,7 +147,7 @@ def main():
     else:
         tests.test(a_copy_survives_a_power_loss)
     for test in (an_incomplete_copy_is_refused, a_single_directory_is_checked_too, an_accepted_loss_leaves_sole_replicas_offline,
-                 a_copy_after_a_crash_has_no_inventory, old_files_do_not_hide_an_interrupted_refresh,
+                 a_copy_after_a_crash_has_no_inventory, a_killed_cp_after_a_crash_is_refused, old_files_do_not_hide_an_interrupted_refresh,
                  a_refusal_and_a_restore_keep_the_inventories, an_unfinished_move_is_no_corruption):
         with Node("node.id=1") as node:
             tests.test(test, node)

@@ -3,20 +3,27 @@
  * MODEL    The number of records in each unreplicated partition. A startup is either refused, and then the original still works, or it
  *          keeps all records, also through a power loss.
  */
+#include "broker/core/directories.h"
 #include "broker/node_life.h"
 #include "tests/sim/script_records.h"
 #include "tests/sim/sim_disk_copy.h"
 #include "tests/sim/sim_mount.h"
+
+#include <stdio.h>
 
 #define SOLE     "sole"
 #define ORIGINAL "/original"
 
 enum { PARTITIONS = 6, VALUE_BYTES = 100, SETTLE_US = 5 * 1000 * 1000, BYTES_MAX = 64 << 20 };
 
+enum { STARTUP_OPS_MAX = 400 };
+enum { LAYOUT_SINGLE, LAYOUT_FURTHER, LAYOUT_HOME, LAYOUT_COUNT }; /* which directory is copied */
+
 struct copies {
     struct cluster_stage stage;
     struct script_client *client;
     struct sim_disk *disk; /* of the directory that is copied */
+    struct sim_disk *further;
     const char *path;
     bool has_one_directory;
     int64_t end;
@@ -27,9 +34,8 @@ static void starting(struct cluster_stage *s, int broker)
     struct copies *c = CONTAINER_OF(s, struct copies, stage);
 
     if (broker == 0 && c->disk == NULL) {
-        struct sim_disk *a = sim_mount_add(s->brokers[0].machine, "/a");
-
-        c->disk = strcmp(c->path, "/a") == 0 ? a : sim_node_disk(s->brokers[0].machine);
+        c->further = sim_mount_add(s->brokers[0].machine, "/a");
+        c->disk = strcmp(c->path, "/a") == 0 ? c->further : sim_node_disk(s->brokers[0].machine);
         cluster_stage_configure(s, 0, "log.dirs", c->has_one_directory ? "/data0" : "/data0,/a");
     }
 }
@@ -47,15 +53,19 @@ static void check_ends(struct copies *c)
     c->end++;
 }
 
-static void write_and_stop(struct copies *c, struct scenario_run *run)
+static void begin(struct copies *c, struct scenario_run *run, uint64_t layout)
 {
     *c = (struct copies){
         .stage = {.run = run, .count = 3, .pause_us_max = SETTLE_US / 10, .starting = starting},
-        .path = run->seed % 3 == 1 ? "/a" : "/data0",
-        .has_one_directory = run->seed % 3 == 0};
+        .path = layout == LAYOUT_FURTHER ? "/a" : "/data0",
+        .has_one_directory = layout == LAYOUT_SINGLE};
     c->client = script_client_begin(&c->stage);
     script_create(c->client, &(struct script_topic){SOLE, PARTITIONS, {0}, 1, {NULL}});
     check_ends(c);
+}
+
+static void stop_and_save(struct copies *c)
+{
     node_stop_begin(c->stage.brokers[0].node);
     cluster_stage_stop_end(&c->stage, 0);
     sim_disk_copy(c->disk, c->path, c->disk, ORIGINAL);
@@ -74,7 +84,7 @@ static void finish(struct copies *c)
     script_client_end(c->client);
 }
 
-static void check_refused(struct copies *c, const char *damaged)
+static struct node *new_node(struct copies *c)
 {
     const struct cluster_broker *b = &c->stage.brokers[0];
     const struct node_options options = {.env = sim_node_restart(b->machine),
@@ -86,10 +96,17 @@ static void check_refused(struct copies *c, const char *damaged)
     struct node *n;
 
     SCENARIO_CHECK(node_new(&options, &n) == OK, "%s", err_reason());
+    return n;
+}
+
+static void check_refused(struct copies *c, const char *damaged)
+{
+    struct node *n = new_node(c);
+
     SCENARIO_CHECK(node_start(n) == ERR_USAGE && strstr(err_reason(), "incomplete copy") != NULL,
                    "a copy without all of %s is not refused", damaged);
     node_free(n);
-    sim_node_kill(b->machine);
+    sim_node_kill(c->stage.brokers[0].machine);
 }
 
 static void lose_part_of(struct copies *c, const char *path)
@@ -112,7 +129,8 @@ SCENARIO(log_dirs_refuse_an_interrupted_copy, SIM_FEW_SEEDS)
     struct buf files;
     int tried = 0;
 
-    write_and_stop(&c, run);
+    begin(&c, run, run->seed % LAYOUT_COUNT);
+    stop_and_save(&c);
     buf_init(&files, BYTES_MAX);
     ASSERT(sim_disk_files(c.disk, &files) == OK);
     for (size_t at = 0; at < files.len; at += strlen((const char *)files.at + at) + 1) {
@@ -138,9 +156,124 @@ SCENARIO(log_dirs_make_a_copy_durable, SIM_FEW_SEEDS)
 {
     struct copies c;
 
-    write_and_stop(&c, run);
+    begin(&c, run, run->seed % LAYOUT_COUNT);
+    stop_and_save(&c);
     sim_disk_copy_unsynced(c.disk, ORIGINAL, c.disk, c.path);
     start(&c);
     cluster_stage_power_cut(&c.stage, 0);
+    finish(&c);
+}
+
+SCENARIO(log_dirs_stop_although_the_inventory_cannot_be_saved, SIM_FEW_SEEDS)
+{
+    struct copies c;
+
+    begin(&c, run, run->seed % LAYOUT_COUNT);
+    const uint64_t faults = sim_disk_fault_count(c.disk);
+
+    sim_disk_fault_add(
+        c.disk, &(struct sim_disk_fault){
+                    .op = SIM_DISK_WRITE, .path_part = "/inventory", .nth = 1, .err = ERR_NOSPACE});
+    stop_and_save(&c);
+    SCENARIO_CHECK(sim_disk_fault_count(c.disk) > faults &&
+                       !sim_disk_exists(c.disk, ORIGINAL "/inventory"),
+                   "the inventory was saved");
+    sim_disk_copy(c.disk, ORIGINAL, c.disk, c.path);
+    start(&c);
+    finish(&c);
+}
+
+/* ---- copies from a node that has crashed ---- */
+
+static void kill_and_save(struct copies *c)
+{
+    struct sim_disk *home = sim_node_disk(c->stage.brokers[0].machine);
+
+    sim_node_kill(c->stage.brokers[0].machine);
+    cluster_stage_down(&c->stage, 0);
+    sim_disk_copy(home, "/data0", home, ORIGINAL);
+    sim_disk_copy(c->further, "/a", c->further, ORIGINAL);
+}
+
+/* Only c->path looks like a copy afterwards. */
+static void put_back(struct copies *c)
+{
+    struct sim_disk *home = sim_node_disk(c->stage.brokers[0].machine);
+
+    sim_disk_copy(home, ORIGINAL, home, "/data0");
+    sim_disk_copy(c->further, ORIGINAL, c->further, "/a");
+    if (c->disk == home) {
+        sim_disk_touch_one(c->further, "/a/meta.properties");
+    } else {
+        sim_disk_touch_one(home, "/data0/meta.properties");
+    }
+}
+
+static const char *in_copy(const struct copies *c, const char *name, char out[ENV_PATH_BYTES])
+{
+    (void)snprintf(out, ENV_PATH_BYTES, "%s/%s", c->path, name);
+    return out;
+}
+
+SCENARIO(log_dirs_refuse_an_interrupted_copy_after_a_crash, SIM_FEW_SEEDS)
+{
+    static const char *const folders[] = {"journal", "topics", ("topics/" SOLE)};
+    char path[ENV_PATH_BYTES];
+    struct copies c;
+
+    begin(&c, run, LAYOUT_FURTHER + run->seed % 2);
+    kill_and_save(&c);
+    for (size_t i = 0; i < COUNT_OF(folders); i++) {
+        put_back(&c);
+        sim_disk_touch_one(c.disk, in_copy(&c, folders[i], path));
+        check_refused(&c, path);
+        check_refused(&c, path);
+    }
+    put_back(&c);
+    start(&c);
+    finish(&c);
+}
+
+/* Returns false if the process was killed during the startup. `kill_at` counts the operations of the copy's disk; 0 is never. */
+static bool starts_with_offline_logs(struct copies *c, uint64_t kill_at)
+{
+    struct sim_node *machine = c->stage.brokers[0].machine;
+    struct node *n = new_node(c);
+
+    sim_disk_kill_in(c->disk, kill_at);
+    const enum err e = node_start(n);
+    const bool is_killed = sim_node_crashed(machine);
+
+    SCENARIO_CHECK(is_killed || e == OK, "the startup fails: %s", err_reason());
+    SCENARIO_CHECK(is_killed || n->directories->misses_logs, "the missing logs restart empty");
+    sim_disk_kill_in(c->disk, 0);
+    sim_node_kill(machine);
+    node_free(n);
+    return !is_killed;
+}
+
+SCENARIO(log_dirs_keep_omitted_logs_offline_through_crashes, SIM_FEW_SEEDS)
+{
+    char path[ENV_PATH_BYTES];
+    struct copies c;
+    bool has_started = false;
+
+    begin(&c, run, LAYOUT_FURTHER + run->seed % 2);
+    kill_and_save(&c);
+    start(&c); /* the journals no longer have the records */
+    script_sleep(c.client, SETTLE_US);
+    kill_and_save(&c);
+    for (uint64_t op = 1; op < STARTUP_OPS_MAX && !has_started; op++) {
+        put_back(&c);
+        sim_disk_remove(c.disk, in_copy(&c, "topics/" SOLE, path));
+        if (run->seed / 2 % 2 == 1) {
+            sim_disk_put(c.disk, in_copy(&c, "accept-incomplete", path), BYTES(""));
+        }
+        has_started = starts_with_offline_logs(&c, op);
+        (void)starts_with_offline_logs(&c, 0);
+    }
+    SCENARIO_CHECK(has_started, "no startup completes");
+    put_back(&c);
+    start(&c);
     finish(&c);
 }

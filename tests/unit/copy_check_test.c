@@ -1,4 +1,4 @@
-/* tests/unit/copy_check_test.c: inventories on a full or failing disk. tests/sim/log_dirs_copy_scenario.c has whole nodes. */
+/* tests/unit/copy_check_test.c: checks of copies on a full, failing or unusual disk. tests/sim/log_dirs_copy_scenario.c has whole nodes. */
 #include "broker/cluster/copy_check.h"
 #include "broker/cluster/inventory.h"
 #include "tests/harness/test.h"
@@ -14,14 +14,15 @@ TEST(an_inventory_ends_even_on_a_full_disk)
     struct sim_disk *disk = sim_node_disk(node);
     struct env *env = sim_node_env(node);
     struct identity id;
+    enum copy_kind kind;
 
     sim_disk_put(disk, SEGMENT, BYTES("records"));
     CHECK_OK(identity_open(env, "/data", 1, BYTES(""), &id));
     CHECK_OK(inventory_save(env, "/data", &id.inventory));
     CHECK_OK(identity_write(env, "/data", &id));
-    CHECK_OK(copy_check(env, "/data", &id));
+    CHECK_OK(copy_check(env, "/data", &id, &kind));
     sim_disk_remove(disk, SEGMENT);
-    CHECK_ERR(copy_check(env, "/data", &id), ERR_USAGE);
+    CHECK_ERR(copy_check(env, "/data", &id, &kind), ERR_USAGE);
 
     sim_disk_fault_add(disk,
                        &(struct sim_disk_fault){.op = SIM_DISK_WRITE, .nth = 1, .err = ERR_IO});
@@ -31,9 +32,64 @@ TEST(an_inventory_ends_even_on_a_full_disk)
     CHECK_OK(copy_check_end(env, "/data", &id, COPY_COMPLETE));
     CHECK_OK(identity_read(env, "/data", &id));
     CHECK(id.inventory > 0);
-    CHECK_OK(copy_check(env, "/data", &id));
+    CHECK_OK(copy_check(env, "/data", &id, &kind));
 
     sim_disk_put(disk, "/data/" INVENTORY_FILE, BYTES("-1 meta.properties\n"));
-    CHECK_ERR(copy_check(env, "/data", &id), ERR_USAGE);
+    CHECK_ERR(copy_check(env, "/data", &id, &kind), ERR_USAGE);
+    sim_free(sim);
+}
+
+static bool only_new_files_look_copied(struct env *env, const char *path)
+{
+    (void)env;
+    return strstr(path, "/topics") == NULL;
+}
+
+TEST(a_copy_without_an_inventory_must_look_finished)
+{
+    struct sim *sim = sim_new(1, NULL);
+    struct sim_node *node = sim_node_add(sim, "10.0.0.1");
+    struct sim_disk *disk = sim_node_disk(node);
+    struct env *env = sim_node_env(node);
+    struct identity id;
+    enum copy_kind kind;
+
+    sim_disk_put(disk, SEGMENT, BYTES("records"));
+    sim_disk_put_dir(disk, "/data/journal");
+    CHECK_OK(identity_open(env, "/data", 1, BYTES(""), &id));
+    id.has_roster = true;
+    CHECK_OK(copy_check(env, "/data", &id, &kind));
+    CHECK_EQ(kind, COPY_NONE);
+    sim_disk_copy(disk, "/data", disk, "/copy");
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){
+                                 .op = SIM_DISK_LIST, .path_part = "a-0", .nth = 1, .err = ERR_IO});
+    CHECK_ERR(copy_check(env, "/copy", &id, &kind), ERR_IO);
+    CHECK_OK(copy_check(env, "/copy", &id, &kind));
+
+    sim_disk_touch_one(disk, "/copy/topics/t/a-0/0.log");
+    sim_disk_fault_add(disk,
+                       &(struct sim_disk_fault){
+                           .op = SIM_DISK_WRITE, .nth = 1, .for_ever = true, .err = ERR_NOSPACE});
+    CHECK_OK(copy_check_accept(env, "/copy", &id, kind));
+    CHECK_ERR(copy_check(env, "/copy", &id, &kind), ERR_USAGE);
+    sim_disk_faults_clear(disk);
+    CHECK_OK(copy_check_accept(env, "/copy", &id, kind));
+    CHECK_OK(copy_check(env, "/copy", &id, &kind));
+
+    /* The mark does not cover a copy of the copy. */
+    sim_disk_copy(disk, "/copy", disk, "/second");
+    sim_disk_touch_one(disk, "/second/topics");
+    CHECK_ERR(copy_check(env, "/second", &id, &kind), ERR_USAGE);
+    sim_disk_touch(disk);
+    CHECK_ERR(copy_check(env, "/second", &id, &kind), ERR_USAGE);
+
+    /* Meaningless creation times must not stop a node after each crash. */
+    const struct env_vtable *real = env->v;
+    struct env_vtable calls = *real;
+
+    calls.is_copy = only_new_files_look_copied;
+    env->v = &calls;
+    CHECK_OK(copy_check_if_copied(env, "/data", &id, &kind));
+    env->v = real;
     sim_free(sim);
 }
