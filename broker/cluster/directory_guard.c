@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "broker/cluster/directory_check.h"
 #include "broker/cluster/directory_setup.h"
+#include "broker/cluster/directory_shutdown.h"
 #include "broker/config/log_dirs.h"
 
 enum { ROUND_MS = 500, TIMEOUTS = 2 };

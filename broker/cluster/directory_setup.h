@@ -1,4 +1,4 @@
-/* broker/cluster/directory_setup.h: opens and closes the log directories beside the home (broker/core/directories.h).
+/* broker/cluster/directory_setup.h: opens the log directories beside the home (broker/core/directories.h).
  *
  * storage/README.md has the rules. Every function blocks, and is called while no core runs. They are in the order of their use.
  */
@@ -17,14 +17,7 @@ struct bytes directories_listed(const struct node *n);
 enum err directories_open(struct node *n, struct identity *home, enum copy_kind home_kind);
 /* Ends their recovery. Call it when all logs are open, before store_recover_end() of the home. */
 enum err directories_end_recovery(struct node *n);
-/* At shutdown: sets is_stalled for the directories that do not respond in time. Only directories_free() then waits for them. */
-void directories_check_for_hangs(struct node *n);
-/* True if directories_free() may block for ever. */
-bool directories_hang(const struct node *n);
 /* Admits the directories of a lost home from the next startup on, if the controller has accepted the new one. Returns disk errors. */
 enum err directories_save_adoption(const struct node *n);
 /* Takes a step in each online directory (directory_roster.h), as far as there is room. */
 void directories_stamp(struct node *n);
-/* Closes the core's stores, except that of the home. Returns the first error of an online directory. */
-enum err directories_close_stores(struct core *c);
-void directories_free(struct node *n);

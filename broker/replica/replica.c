@@ -7,7 +7,7 @@
  *          from that append, not from the followers' responses, which may have waited in a socket while this process was
  *          stopped. So a leader that is stalled or cut off stops acknowledging, and a failover loses at most the records
  *          acknowledged in one such period.
- * EPOCH    A startup on a full disk cannot record that it has raised the leader epochs (broker/node_life.c). The log may then have
+ * EPOCH    A startup on a full disk cannot record that it has raised the leader epochs (broker/node_data.c). The log may then have
  *          batches of that epoch, and refuses lower ones. So the next startup uses at least the log's last epoch.
  * OWNER    The core it was opened on.
  */

@@ -1,0 +1,19 @@
+/* broker/node_data.h: opens the stored data of a node. Internal to node_life.c, which calls it while no core runs. */
+#pragma once
+
+#include "broker/core/node.h"
+
+/* Converts the value of a setting. A negative one is 0, and one that is too large saturates. */
+static inline uint64_t us_of_ms(int64_t ms)
+{
+    return ms < 0 ? 0 : MIN((uint64_t)ms, UINT64_MAX / US_PER_MS) * US_PER_MS;
+}
+
+/* Returns the size limit of a journal on a disk of this size. */
+uint64_t node_data_journal_bytes(const struct node *n, uint64_t disk_bytes);
+/* Blocks. Recovers the directories and opens all logs. Returns ERR_EXISTS if another broker uses a directory, ERR_USAGE if one is
+ * refused, ERR_NOMEM, or a disk error. node_free() then frees what was opened. */
+enum err node_data_open(struct node *n);
+/* Blocks. Counts an unclean shutdown that startup had no room to save, because clients wait for the highest leader epoch that they have
+ * seen. Only logs a failure. */
+void node_data_save_unclean_end(const struct node *n);
