@@ -59,13 +59,23 @@ static void starting(struct world *w, void *state, int broker)
         !sim_disk_size(world_disk(w, broker), world_text(w, "/data%d/meta.properties", b->disks),
                        &bytes)) {
         sim_disk_put(world_disk(w, broker), world_text(w, "/data%d/new-disk", b->disks), BYTES(""));
-        sim_disk_put(world_disk(w, broker), world_text(w, "/data%d/second/new-disk", b->disks),
-                     BYTES(""));
+        if (!sim_disk_exists(world_disk(w, broker),
+                             world_text(w, "/data%d/second/meta.properties", b->disks))) {
+            sim_disk_put(world_disk(w, broker), world_text(w, "/data%d/second/new-disk", b->disks),
+                         BYTES(""));
+        }
     }
     if (b->starts > 0 || !((struct log_dirs *)state)->is_added_later) {
         cluster_stage_configure(&w->cluster, broker, "log.dirs",
                                 world_text(w, "/data%d/second,/data%d", b->disks, b->disks));
     }
+}
+
+/* A node whose metadata disk was replaced (metadata_disk.c) does miss the old one. */
+static bool misses_directory(const struct node *n)
+{
+    return n->directories->is_incomplete &&
+           (n->directories->adoption == 0 || directory_status(n, 1).is_offline);
 }
 
 static void check(struct world *w, void *state)
@@ -76,7 +86,7 @@ static void check(struct world *w, void *state)
         const struct node *n = w->cluster.brokers[i].node;
 
         SCENARIO_CHECK(i == d->failed || n == NULL || n->directories == NULL ||
-                           !n->directories->is_incomplete,
+                           !misses_directory(n),
                        "broker %d misses a directory", i);
     }
 }

@@ -6,7 +6,7 @@
 
 extern const struct part tenants_part;
 extern const struct part many_nodes_part, many_cores_part, balancer_part, voters_part;
-extern const struct part backup_part, log_dirs_part;
+extern const struct part backup_part, log_dirs_part, metadata_disk_part;
 extern const struct part settings_part, levels_part, logins_part, switches_part, stream_part,
     idle_part, compaction_part, retention_part, tiering_part, transactions_part, streams_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
@@ -100,6 +100,9 @@ const struct part_row part_rows[] = {
     {.name = "full_disks",     .percent = 20,  .part = &full_disks_part, .excludes = "level_0"},
     {.name = "bit_flips",      .percent = 35,  .part = &bit_flips_part, .excludes = "level_0"},
     {.name = "new_disks",      .percent = 25,  .part = &new_disks_part},
+    /* The balancer would move its sole replica, and a clock jump would time its transactions out. */
+    {.name = "metadata_disk",  .percent = 50,  .part = &metadata_disk_part, .needs = "log_dirs",
+     .excludes = "level_0,clock_jumps,balancer"},
     {.name = "blackout",       .percent = 20}, /* after the first convergence */
 
     /* Checks of the whole cluster */

@@ -56,6 +56,9 @@ static void move_any(struct world *w)
     const int32_t count = t->internal || world_has(w, "level_0") || world_chance(w, 50) ? 3 : 2;
     const int first = world_any_broker(w);
 
+    if (bytes_equal(t->name, BYTES(SOLE_TOPIC))) {
+        return;
+    }
     alter_partition_reassignments_request_init(&rq);
     rq.topics = alter_partition_reassignments_request_topics_new(&w->scratch, 1);
     rq.topics.at[0].name = arena_copy(&w->scratch, t->name);
@@ -93,9 +96,10 @@ struct promoted {
 
 static void draw(struct world *w, void *state)
 {
-    /* The balancer's part waits for its drain before the throttle is lifted. */
-    ((struct promoted *)state)->is_on =
-        w->cluster.count > SLOW && !world_has(w, "balancer") && world_option(w, "promoted", 80);
+    /* The balancer's part and that of the metadata disk wait for reassignments before the throttle is lifted. */
+    ((struct promoted *)state)->is_on = w->cluster.count > SLOW && !world_has(w, "balancer") &&
+                                        !world_has(w, "metadata_disk") &&
+                                        world_option(w, "promoted", 80);
 }
 
 static void write_one(struct world *w, struct promoted *p)

@@ -112,6 +112,8 @@ static bool next_view(const struct world *w, const struct image *image, int32_t 
 
 /* ---- redundancy and convergence ---- */
 
+enum demand { REDUNDANT_EXCEPT_SOLE, REDUNDANT, CAUGHT_UP };
+
 static bool has_all_voters(const struct view *v)
 {
     struct replica_member members[REPLICA_COUNT_MAX];
@@ -127,7 +129,7 @@ static bool has_all_voters(const struct view *v)
 }
 
 /* Describes what is wrong with the partition, or returns NULL. */
-static const char *flaw_of(const struct world *w, const struct view *v, bool must_be_level)
+static const char *flaw_of(const struct world *w, const struct view *v, enum demand demand)
 {
     if (v->leader == NULL) {
         return "has no leader";
@@ -144,17 +146,19 @@ static const char *flaw_of(const struct world *w, const struct view *v, bool mus
         if (plog_has_corruption(p->log) || plog_state(p->log) != OK) {
             return "has a replica that is corrupt or cannot be written";
         }
-        if (must_be_level && plog_durable_end(p->log) < partition_high_watermark(v->leader)) {
+        if (demand == CAUGHT_UP && plog_durable_end(p->log) < partition_high_watermark(v->leader)) {
             return "has a replica that is behind";
         }
     }
     if (v->wanted->replica_count < 2) {
-        return "has only one replica";
+        return demand == REDUNDANT_EXCEPT_SOLE && bytes_equal(v->topic->name, BYTES(SOLE_TOPIC))
+                   ? NULL
+                   : "has only one replica";
     }
     return has_all_voters(v) ? NULL : "has a replica that is not a voter";
 }
 
-static const char *first_flaw(struct world *w, bool must_be_level)
+static const char *first_flaw(struct world *w, enum demand demand)
 {
     const struct image *image = replicas_image(w);
     struct view v = {0};
@@ -166,7 +170,7 @@ static const char *first_flaw(struct world *w, bool must_be_level)
         return "the metadata quorum or a partition lacks a replica";
     }
     for (int32_t at = 0; next_view(w, image, &at, &v);) {
-        const char *flaw = flaw_of(w, &v, must_be_level);
+        const char *flaw = flaw_of(w, &v, demand);
 
         if (flaw != NULL) {
             return world_text(w, "%.*s[%d] %s", BYTES_ARG(v.topic->name), v.index, flaw);
@@ -177,7 +181,12 @@ static const char *first_flaw(struct world *w, bool must_be_level)
 
 bool replicas_are_redundant(struct world *w)
 {
-    return first_flaw(w, false) == NULL;
+    return first_flaw(w, REDUNDANT) == NULL;
+}
+
+bool replicas_are_redundant_except_sole(struct world *w)
+{
+    return first_flaw(w, REDUNDANT_EXCEPT_SOLE) == NULL;
 }
 
 static const char *first_unready(struct world *w)
@@ -199,14 +208,14 @@ void replicas_await_ready(struct world *w)
 {
     for (int i = 0; !replicas_are_redundant(w) || first_unready(w) != NULL; i++) {
         SCENARIO_CHECK(i < READY_TRIES_MAX, "without faults, %s",
-                       replicas_are_redundant(w) ? first_unready(w) : first_flaw(w, false));
+                       replicas_are_redundant(w) ? first_unready(w) : first_flaw(w, REDUNDANT));
         sim_run_for(w->sim, READY_EVERY_US);
     }
 }
 
 static const char *pending(struct world *w, void *state)
 {
-    const char *flaw = first_flaw(w, true);
+    const char *flaw = first_flaw(w, CAUGHT_UP);
 
     (void)state;
     return flaw != NULL ? flaw : first_unready(w);

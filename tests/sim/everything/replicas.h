@@ -3,6 +3,9 @@
 
 #include "tests/sim/everything/world.h"
 
+/* The only topic that has a single replica for a while. Only metadata_disk.c may reassign it. */
+#define SOLE_TOPIC "sole"
+
 /* Returns the newest image of any running broker, or NULL if none runs. Valid until the simulation runs again. */
 const struct image *replicas_image(const struct world *w);
 /* True if every broker is running and each of its cores has at least this metadata version. */
@@ -13,5 +16,7 @@ const struct partition *replicas_leader(const struct world *w, const char *topic
 /* Could the cluster lose any one disk? Every broker runs, and every partition has all its replicas as voters, at least two, none of
  * them corrupt. */
 bool replicas_are_redundant(struct world *w);
+/* The same, but SOLE_TOPIC may have a single replica. */
+bool replicas_are_redundant_except_sole(struct world *w);
 /* Use without faults. Waits until replicas_are_redundant() and every node is ready. */
 void replicas_await_ready(struct world *w);

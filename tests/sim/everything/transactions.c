@@ -23,8 +23,8 @@ static void start(struct world *w, void *state)
         options.nodes[i] = &w->cluster.brokers[i].node;
     }
     ledger_stage_set(l, &options);
-    l->ledger->moves =
-        world_has(w, "reassignments") || world_has(w, "new_disks") || world_has(w, "bit_flips");
+    l->ledger->moves = world_has(w, "reassignments") || world_has(w, "new_disks") ||
+                       world_has(w, "bit_flips") || world_has(w, "metadata_disk");
     if (world_has(w, "logins")) {
         kafka_link_user_set(l->clients, WORLD_APP);
     }
