@@ -241,6 +241,10 @@ static enum err logs_open(struct node *n, struct home *home)
     TRY(clock_file_open(zero));
     TRY(stores_start(n));
     TRY(metadata_open(zero, bytes_of(id->cluster_id)));
+    /* A new home may have fetched only a snapshot before it adopts directories with replaced replicas. */
+    if (id->adoption != 0 && image_version(zero->image) > 0) {
+        store_recover_note_snapshot(n->recovery);
+    }
     if (n->repairs) {
         node_modules_install_repair(n);
         store_recover_keep_others(n->recovery);

@@ -43,18 +43,28 @@ void store_recover_follow(struct store_recovery *r, const struct store_recovery 
     r->metadata_seen = home->metadata_seen;
 }
 
+static bool has_vote(const struct store_recovery *home)
+{
+    list_for_each (&home->stores[0]->logs, link) {
+        if (plog_note(CONTAINER_OF(link, const struct plog, link)).len > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void store_recover_note_snapshot(struct store_recovery *home)
+{
+    home->metadata_seen = home->metadata_seen || has_vote(home);
+}
+
 bool store_recover_has_orphans(const struct store_recovery *r, const struct store_recovery *home)
 {
     struct buf strays;
 
-    if (home->metadata_seen) {
-        return false;
-    }
     /* A rebuilt quorum empties the log on purpose, and keeps its vote. */
-    list_for_each (&home->stores[0]->logs, link) {
-        if (plog_note(CONTAINER_OF(link, const struct plog, link)).len > 0) {
-            return false;
-        }
+    if (home->metadata_seen || has_vote(home)) {
+        return false;
     }
     buf_init(&strays, NAMES_BYTES_MAX);
     (void)recovery_find_strays(r, &strays);

@@ -20,6 +20,9 @@ enum log_trace store_find_log(const struct store *s, const struct plog_config *c
 enum err store_keep_log(const struct store *s, const struct plog_key *key);
 /* Lets store_recover_end() remove unknown logs from `r` if it would do so from `home`, which has the metadata log. */
 void store_recover_follow(struct store_recovery *r, const struct store_recovery *home);
+/* Lets it remove unknown logs although the metadata log is empty, because a snapshot has the metadata. Call it when only that log is
+ * open. Does nothing if the log has no vote: it may then be lost, and the snapshot outdated. */
+void store_recover_note_snapshot(struct store_recovery *home);
 /* Blocks. True if `home` has opened only a metadata log without records or a vote, and `r` has the folder of another log. */
 bool store_recover_has_orphans(const struct store_recovery *r, const struct store_recovery *home);
 /* Call before store_new() if the node can do without this disk. No core's thread then writes to it, so a hang cannot keep one from ending. */

@@ -76,7 +76,7 @@ struct store_recovery {
     bool last_unsaved;      /* the last groups of the journals may exist only in the page cache */
     char unsaved_why[160];
     bool is_expendable; /* store_recover_expendable() */
-    bool metadata_seen; /* the metadata log was opened and was not empty */
+    bool metadata_seen; /* the metadata was loaded and was not empty */
     struct portion *filling,
         *syncing;       /* replayed files: the batch being collected, and the one being synced */
     size_t spare_files; /* extra descriptors from store_recover_lend_files() */

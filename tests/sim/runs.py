@@ -16,7 +16,7 @@ TESTS = Path(__file__).resolve().parents[1]
 DRAWING = {"everything_at_once": ("sim/everything/parts.c", (3, 5, 8, 9, 10, 12, 13, 24, 29, 32, 81, 83)),
            "operator_loses": ("sim/operator/procedures.c", (1, 3, 5, 9, 10, 11, 19, 26, 31, 34, 100))}
 # Options inside a part that those seeds must draw too.
-RARE_OPTIONS = {"everything_at_once": ["transaction_ids_used"]}
+RARE_OPTIONS = {"everything_at_once": ["transaction_ids_used", "metadata_disk_lost_in_faults"]}
 # On a slow processor, the run with all features needs more than the simulator's default limit.
 ALL_FEATURES_CPU_SECONDS_MAX = 600
 
