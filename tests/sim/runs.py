@@ -16,7 +16,7 @@ TESTS = Path(__file__).resolve().parents[1]
 DRAWING = {"everything_at_once": ("sim/everything/parts.c", (3, 5, 8, 9, 10, 12, 13, 24, 29, 32, 81, 83)),
            "operator_loses": ("sim/operator/procedures.c", (1, 3, 5, 9, 10, 11, 19, 26, 31, 34, 100))}
 # Options inside a part that those seeds must draw too.
-RARE_OPTIONS = {"everything_at_once": ["transaction_ids_used", "metadata_disk_lost_in_faults"]}
+RARE_OPTIONS = {"everything_at_once": ["transaction_ids_used"]}
 # On a slow processor, the run with all features needs more than the simulator's default limit.
 ALL_FEATURES_CPU_SECONDS_MAX = 600
 
@@ -78,6 +78,8 @@ def parts(build):
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], features)
     options = "--without", "all", "--with", "reassignments,promoted,many_nodes,nodes=5,kills,power_losses,splits,restarts"
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], ["promoted"])
+    options = "--without", "all", "--with", "log_dirs,metadata_disk,kills,restarts,transactions"
+    yield from draw_all(build, [Run("weir_sim", "everything_at_once", seed, options) for seed in (1, 2, 3)], ["metadata_disk_lost_in_faults"])
 
 
 def planted(build):
