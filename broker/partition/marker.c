@@ -47,9 +47,9 @@ static bool may_be_aborted(const struct partition *p, const struct marker *m)
     if (begun.offset < 0 || epoch >= m->abort_free_epoch) {
         return false;
     }
-    /* The leader epoch of a deleted record is unknown, so assume the lowest. */
-    begun.leader_epoch =
-        begun.offset < plog_start(p->log) ? 0 : partition_epoch_at(p, begun.offset);
+    /* A commit cannot expose deleted records. Open ones are never tiered. */
+    begun.offset = MAX(begun.offset, plog_start(p->log));
+    begun.leader_epoch = partition_epoch_at(p, begun.offset);
     return epoch != m->end.producer_epoch || !marker_position_is_before(m->last_abort, begun);
 }
 
@@ -57,6 +57,13 @@ static bool may_be_aborted(const struct partition *p, const struct marker *m)
 static bool may_commit_aborted(const struct partition *p, const struct marker *m)
 {
     return partition_may_have_lost_marker(p, m->end.producer_id) && may_be_aborted(p, m);
+}
+
+/* A commit may have to become an abort. An abort within the producer's epoch needs a position that later commits can rely on. */
+static bool depends_on_recovery(const struct partition *p, const struct marker *m)
+{
+    return m->end.commit ? may_be_aborted(p, m)
+                         : !m->bumped && m->abort_free_epoch > m->end.producer_epoch;
 }
 
 static enum kafka_error refusal(const struct partition *p, struct marker *m)
@@ -72,8 +79,7 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     if (plog_load_producer(p->log, m->end.producer_id) != OK) {
         return KAFKA_NOT_ENOUGH_REPLICAS; /* the coordinator retries */
     }
-    if (m->end.commit && m->abort_free_epoch > 0 && partition_awaits_recovery(p) &&
-        may_be_aborted(p, m)) {
+    if (m->abort_free_epoch > 0 && partition_awaits_recovery(p) && depends_on_recovery(p, m)) {
         return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     m->written = m->end;

@@ -9,6 +9,7 @@
  *          one. An abort marker is written instead if the open transaction can be one that its producer has aborted.
  *          That is ruled out by its producer epoch (`abort_free_epoch`), or because it began after the last abort (`last_abort`).
  *          A returned disk serves before its recovery is recorded. Until then, a commit marker that would be replaced must be retried.
+ *          So must an abort marker whose position the coordinator stores.
  * ERRORS   INVALID_PRODUCER_EPOCH: the partition has a newer producer epoch. TRANSACTION_COORDINATOR_FENCED: a newer coordinator has
  *          written here. CONCURRENT_TRANSACTIONS: the fence does not match, and `stand` is set to the current one.
  *          NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR: retry.

@@ -1,6 +1,6 @@
 /* tests/fuzz/txn_aborts_fuzz.c: the record header with a producer's abort positions, and the optional position of a marker call.
  *
- * PASSES   An accepted table encodes to the same bytes. After an abort, its partition has that position or an unknown one.
+ * PASSES   An encoded table is accepted. After an abort, its partition has that position or an unknown one.
  *          A truncated position is unknown. All memory is returned.
  */
 #include "base/mem.h"
@@ -25,19 +25,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const bool is_new = a == NULL;
 
     ASSERT(size >= MARKER_POSITION_BYTES || is_same(at, MARKER_POSITION_UNKNOWN));
-    ASSERT(is_new || bytes_equal(txn_aborts_encoded(a), input));
     a = txn_aborts_reserve(&memory, is_new ? txn_aborts_new(&memory) : a, (size_t)partitions);
     for (int32_t p = 0; p < partitions; p++) {
         txn_aborts_put(a, topic_id, p, at);
     }
-    struct txn_aborts *loaded = txn_aborts_decode(&memory, txn_aborts_encoded(a));
+    struct buf encoded;
 
+    buf_init(&encoded, TXN_ABORTS_ENCODED_BYTES_MAX);
+    ASSERT(txn_aborts_encode(a, &encoded) == OK);
+    struct txn_aborts *loaded = txn_aborts_decode(&memory, buf_view(&encoded));
+
+    buf_deinit(&encoded);
     ASSERT(loaded != NULL);
     for (int32_t p = 0; p < partitions; p++) {
         const struct marker_position got = txn_aborts_get(loaded, topic_id, p);
-        const bool may_be_full = !is_new || p >= TXN_ABORTS_PARTITIONS_MAX;
 
-        ASSERT(is_same(got, at) || (may_be_full && is_same(got, MARKER_POSITION_UNKNOWN)));
+        ASSERT(is_same(got, at) || (!is_new && is_same(got, MARKER_POSITION_UNKNOWN)));
     }
     mem_counted_free(loaded);
     mem_counted_free(a);

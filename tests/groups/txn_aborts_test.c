@@ -1,4 +1,5 @@
 /* tests/groups/txn_aborts_test.c: when the transaction coordinator keeps the positions of abort markers. */
+#include "base/mem.h"
 #include "broker/coordinators/transactions/txn_aborts.h"
 #include "tests/groups/txn_rig.h"
 
@@ -47,4 +48,38 @@ TEST(abort_positions_stay_unknown_once_an_abort_is_missing)
     CHECK(decide(r, &p, false) == NULL);
     CHECK(decide(r, &p, true) == NULL);
     txn_rig_end(r);
+}
+
+TEST(a_full_table_of_abort_positions_is_small_and_knows_no_further_partition)
+{
+    enum { OFFSET = 50000000, ENTRY_BYTES = 7 };
+    const struct uuid ids[] = {recreated_id, topic_id};
+    size_t memory = 0;
+    struct txn_aborts *a =
+        txn_aborts_reserve(&memory, txn_aborts_new(&memory), TXN_ABORTS_PARTITIONS_MAX + 1);
+    struct buf encoded;
+
+    for (int32_t p = TXN_ABORTS_PARTITIONS_MAX; p >= 0; p--) {
+        txn_aborts_put(a, ids[p % 2], p, (struct marker_position){1, 0});
+        txn_aborts_put(a, ids[p % 2], p, (struct marker_position){3, OFFSET + p});
+    }
+    buf_init(&encoded, TXN_ABORTS_ENCODED_BYTES_MAX);
+    CHECK_OK(txn_aborts_encode(a, &encoded));
+    CHECK(encoded.len <= (size_t)ENTRY_BYTES * TXN_ABORTS_PARTITIONS_MAX);
+    mem_counted_free(a);
+    a = txn_aborts_decode(&memory, buf_view(&encoded));
+    for (int32_t p = 1; p <= TXN_ABORTS_PARTITIONS_MAX; p++) {
+        CHECK_EQ(txn_aborts_get(a, ids[p % 2], p).offset, OFFSET + p);
+        CHECK_EQ(txn_aborts_get(a, ids[p % 2], p).leader_epoch, 3);
+    }
+    CHECK_EQ(txn_aborts_get(a, ids[0], 0).offset, MARKER_POSITION_UNKNOWN.offset);
+    mem_counted_free(a);
+
+    CHECK(txn_aborts_decode(&memory, bytes_slice(buf_view(&encoded), 0, encoded.len - 1)) == NULL);
+    CHECK_OK(buf_add(&encoded, BYTES("\xfe\x7f\2\2"))); /* one entry too many */
+    CHECK(txn_aborts_decode(&memory, buf_view(&encoded)) == NULL);
+    CHECK(txn_aborts_decode(&memory, BYTES("\1\4\2\2\2\2\2")) == NULL); /* not sorted */
+    CHECK(txn_aborts_decode(&memory, BYTES("\2")) == NULL);
+    buf_deinit(&encoded);
+    CHECK(memory == 0);
 }

@@ -6,6 +6,7 @@
  *          No transaction continues on a sole replica before its node has registered.
  */
 #include "broker/coordinators/transactions/txn_aborts.h"
+#include "schema/delete_records.h"
 #include "tests/sim/returned_disk_stage.h"
 #include "tests/sim/script_transactions.h"
 #include "tests/sim/sim_disk_copy.h"
@@ -16,7 +17,7 @@
 #define TRANSACTION_LOG "__transaction_state"
 
 enum { BROKERS = DISK_STAGE_BROKERS, PARTITIONS = 2 };
-enum { TRIES = 300, RETRY_US = 100 * 1000, BEFORE_OUTAGE_US = 1500 * 1000 };
+enum { TRIES = 300, TIMEOUT_MS = 5000, RETRY_US = 100 * 1000, BEFORE_OUTAGE_US = 1500 * 1000 };
 enum { WIDE_PARTITIONS = TXN_ABORTS_PARTITIONS_MAX, PHASES = 6, COPY_PHASE = 3, COPY_DISK = 2 };
 
 /* COPY_DISK is a copy of disk 0 from the end of the first phase. */
@@ -27,6 +28,7 @@ static const int disk_of_phase[PHASES] = {0, 0, 1, COPY_DISK, 1, COPY_DISK};
  *     w  write a record to partition 0       a  abort                     i  get the next producer epoch
  *     o  add the other partition             c  commit                    s  restart the sequence numbers, for an empty log
  *     m  add as many partitions as the coordinator keeps positions for    0 to 9  check the number of visible records
+ *     d  delete all records so far
  */
 static const struct abort_case {
     const char *name, *steps[PHASES];
@@ -43,6 +45,9 @@ static const struct abort_case {
     {"records-at-lower-offset", {"wwa", "", "sw", "", "c1", ""}},
     {"marker-on-a-returning-disk", {"wc", "", "sw", "aw", "c0", ""}},
     {"abort-after-a-recovery", {"", "", "", "waw", "", "c1"}},
+    {"abort-during-a-startup", {"w", "", "", "aw", "", "c1"}},
+    {"first-record-deleted", {"", "", "", "wawdw", "", "c1"}},
+    {"marker-lost-after-a-deletion", {"wdw", "aw", "", "c0", "", ""}},
     {"within-the-limit", {"wamaw", "", "", "c1", "", ""}},
     {"beyond-the-limit", {"mawaw", "", "", "c0", "", ""}},
     {"marker-lost-beyond-the-limit", {"maw", "aw", "", "c0", "", ""}},
@@ -64,6 +69,22 @@ static void check_visible(struct disk_stage *s, const char *topic, int expected)
                    expected);
 }
 
+static void delete_records(struct disk_stage *s, const char *name)
+{
+    struct delete_records_request_partition partition = {.offset = -1};
+    struct delete_records_request_topic topic = {.name = bytes_of(name),
+                                                 .partitions = {&partition, 1}};
+    const struct delete_records_request rq = {.topics = {&topic, 1}, .timeout_ms = TIMEOUT_MS};
+    struct delete_records_response rs;
+
+    for (int i = 0; !script_try(s->client, s->broker, API_DELETE_RECORDS, &rq, &rs) ||
+                    rs.topics.at[0].partitions.at[0].error_code != KAFKA_NONE;
+         i++) {
+        SCENARIO_CHECK(i < TRIES, "cannot delete the records of %s", name);
+        script_sleep(s->client, RETRY_US);
+    }
+}
+
 static void run_step(struct disk_stage *s, struct script_producer *as, char step)
 {
     struct script_producer elsewhere = *as;
@@ -77,6 +98,9 @@ static void run_step(struct disk_stage *s, struct script_producer *as, char step
         break;
     case 'w':
         script_add_and_write(s->client, as, VALUE);
+        break;
+    case 'd':
+        delete_records(s, as->topic);
         break;
     case 'o':
         elsewhere.partition = 1;

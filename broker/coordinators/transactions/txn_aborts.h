@@ -12,17 +12,17 @@
 
 #include "broker/partition/marker_position.h"
 
-/* A full table adds 4 KiB to each record. */
-enum { TXN_ABORTS_PARTITIONS_MAX = 128 };
+/* A partition takes 32 bytes in memory and about 7 in each record. A topic adds 17 bytes to the record. */
+enum { TXN_ABORTS_PARTITIONS_MAX = 1024, TXN_ABORTS_ENCODED_BYTES_MAX = 64 << 10 };
 
 /* One allocation, which is charged to *memory. Free it with mem_counted_free(). */
 struct txn_aborts;
 
-/* Both return NULL if out of memory. Decoding also does if the input is null, malformed, or of a newer version. */
+/* Both return NULL if out of memory. Decoding also does if the input is null, malformed, or of another version. */
 struct txn_aborts *txn_aborts_new(size_t *memory);
 struct txn_aborts *txn_aborts_decode(size_t *memory, struct bytes encoded);
-/* The result points into the table. */
-struct bytes txn_aborts_encoded(const struct txn_aborts *a);
+/* Appends the table to `out`, whose limit must leave TXN_ABORTS_ENCODED_BYTES_MAX. Can fail with ERR_NOMEM. */
+enum err txn_aborts_encode(const struct txn_aborts *a, struct buf *out);
 
 /* Returns the number of bytes that txn_aborts_reserve() would add. */
 size_t txn_aborts_growth(const struct txn_aborts *a, size_t partitions);

@@ -266,7 +266,9 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         .headers = headers,
         .header_count = 2,
     };
+    struct buf aborts;
 
+    buf_init(&aborts, TXN_ABORTS_ENCODED_BYTES_MAX);
     if (one != NULL && one->last_epoch != TXN_NO_EPOCH) {
         headers[record.header_count++] =
             (struct record_header){LAST_EPOCH_HEADER, arena_format(a, "%d", one->last_epoch)};
@@ -275,9 +277,8 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         headers[record.header_count++] =
             (struct record_header){ABORT_FREE_HEADER, arena_format(a, "%d", one->abort_free_epoch)};
     }
-    if (one != NULL && one->aborts != NULL) {
-        headers[record.header_count++] =
-            (struct record_header){ABORTS_HEADER, txn_aborts_encoded(one->aborts)};
+    if (one != NULL && one->aborts != NULL && txn_aborts_encode(one->aborts, &aborts) == OK) {
+        headers[record.header_count++] = (struct record_header){ABORTS_HEADER, buf_view(&aborts)};
     }
     if (t->host.rebuilds > 0) {
         headers[record.header_count++] =
@@ -287,7 +288,11 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         headers[record.header_count++] =
             (struct record_header){COPIES_HEADER, arena_format(a, "%d", txns_copy_count(t))};
     }
-    return coordinator_write(&t->base, one == NULL ? NULL : &one->subject, &record);
+    const bool is_written =
+        coordinator_write(&t->base, one == NULL ? NULL : &one->subject, &record);
+
+    buf_deinit(&aborts);
+    return is_written;
 }
 
 struct txn *txns_put(struct txns *t, struct bytes id, struct transaction_log_value *value)

@@ -48,7 +48,6 @@ static void write_to_both(struct metadata_disk *d, struct script_producer *as, s
     script_add_and_write(d->client, as, value);
 }
 
-/* Runs without faults, because an abort during a restart of the sole replica may abort the next transaction too (docs/recovery.md). */
 static void open_transaction(struct metadata_disk *d, int producer)
 {
     struct script_producer *as = &d->producers[producer];
