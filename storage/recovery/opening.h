@@ -27,6 +27,8 @@ struct opening {
     int64_t append_ms,
         header_ms; /* for the segment being scanned: times of its last append and of its header */
     const struct segment *header_rebuilt; /* the segment whose header was just rebuilt */
+    const struct segment_summary
+        *too_short; /* in `checkpoint`, the last one whose file is; or NULL */
 };
 
 static inline size_t opening_name_count(const struct opening *o)
@@ -75,3 +77,5 @@ void opening_report(struct opening *o, int64_t base, uint64_t position, const ch
 enum err opening_take(struct opening *o, struct segment *g, const struct batch *b);
 /* Blocks. Scans and verifies the files from the checkpoint to their end. */
 enum err opening_scan(struct opening *o);
+/* Makes the segment count as corrupt before anything has read it. The scrubber then verifies it, which starts its repair. */
+void opening_mark_corrupt(struct opening *o, struct segment *g);

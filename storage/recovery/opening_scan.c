@@ -16,6 +16,12 @@ void opening_report(struct opening *o, int64_t base, uint64_t position, const ch
               "file=%s/%020" PRId64 ".log position=%" PRIu64 ": %s", o->dir, base, position, what);
 }
 
+void opening_mark_corrupt(struct opening *o, struct segment *g)
+{
+    g->reported = g->unverified = true;
+    corrupt_marks_changed(o->log->store);
+}
+
 static enum err check_header(struct opening *o, struct segment *g, struct bytes batch)
 {
     struct internal_batch b;
@@ -96,6 +102,7 @@ static void skip_to(struct opening *o, struct segment *g, uint64_t position, int
 {
     struct plog *l = o->log;
 
+    opening_mark_corrupt(o, g);
     l->end.at += position - g->summary.bytes;
     l->end.offset = offset;
     g->summary.bytes = position;

@@ -253,6 +253,7 @@ static enum err check_file(struct opening *o, uint32_t i, const struct segment_n
         if (size < g->bytes) {
             opening_report(o, g->base_offset, size, "the file is too short");
             o->believed = !last;
+            o->too_short = g;
         }
         return OK;
     }
@@ -330,6 +331,9 @@ static enum err take_segments(struct opening *o)
         g->summary.append_ms = stamp_of(o, g->summary.append_ms);
         g->created = true;
         l->end.at += g->summary.bytes;
+        if (&c->segments[i] == o->too_short) {
+            opening_mark_corrupt(o, g);
+        }
     }
     if (g == NULL) {
         return OK; /* all that it knew has been removed */
