@@ -1,6 +1,7 @@
 /* broker/cluster/copy_check.c: decides when an inventory is saved, compared and removed.
  *
  * FULL     If there is no room to remove the tag from meta.properties, the inventory is renamed, which marks the tag as outdated.
+ * TIMES    File times cannot prove that a copy was finished: rsync dates a folder before it has filled it.
  * SYNC     The descriptors that wrote the copy are closed, so syncing each file would prove no more than one syncfs() does.
  */
 #include "broker/cluster/copy_check.h"
@@ -59,20 +60,6 @@ static bool is_one_of_several(const struct identity *id)
     return id->has_roster || !uuid_is_zero(id->home);
 }
 
-static enum err check_finished(struct env *env, const char *path)
-{
-    char name[ENV_PATH_BYTES];
-
-    TRY(copy_find_unfinished(env, path, name));
-    return name[0] == '\0' ? OK
-                           : fail(ERR_USAGE,
-                                  "%s may be an incomplete copy: remove it and repeat 'cp -a', or "
-                                  "check it and create "
-                                  "the file '" COPY_CHECK_OVERRIDE
-                                  "' in it. It has no inventory, and a new time on %s",
-                                  path, name);
-}
-
 static enum err compare(struct env *env, const char *path, const struct identity *id,
                         enum copy_kind kind)
 {
@@ -86,14 +73,22 @@ static enum err compare(struct env *env, const char *path, const struct identity
     if ((is_one_of_several(id) || id->starts > 0) && lacks_folder(env, path, "topics")) {
         return fail_incomplete(path, "topics/");
     }
-    /* Some backup tools omit empty folders and file times, and older releases accept such a copy. */
+    /* Some backup tools omit empty folders, and older releases accept any copy without an inventory. */
     if (!is_one_of_several(id)) {
         return OK;
     }
     if (lacks_folder(env, path, "journal")) {
         return fail_incomplete(path, "journal/");
     }
-    return kind == COPY_NONE ? OK : check_finished(env, path);
+    if (kind == COPY_NONE || copy_is_marked(env, path) || copy_signs_are_meaningless(env, path)) {
+        return OK;
+    }
+    return fail(ERR_USAGE,
+                "%s may be an incomplete copy: if it is the original, or 'diff -r' shows no "
+                "difference, create "
+                "the file '" COPY_CHECK_OVERRIDE
+                "' in it. Without a clean shutdown it has no inventory",
+                path);
 }
 
 static enum copy_kind kind_of(struct env *env, const char *path, const struct identity *id)

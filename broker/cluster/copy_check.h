@@ -2,17 +2,17 @@
  *
  * An interrupted `cp` leaves a directory that looks valid, and a finished one leaves it in the page cache. So a clean shutdown saves an
  * inventory (broker/cluster/inventory.h), and a copy must have all of its files. A copy from a crashed or running node has no
- * inventory. On a node with several directories, its file times must then show that it was finished.
+ * inventory. On a node with several directories, an operator must then confirm it.
  *
  * ORDER    Check, accept, end, forget. After a crash between two of them, the next startup still sees an accepted copy.
  * BLOCKS   Every function. `id` is the directory's identity as read from it, or all 0 if it has none.
- * ERRORS   ERR_USAGE: the copy is incomplete, and has no file COPY_CHECK_OVERRIDE. Otherwise ERR_NOMEM and disk errors.
+ * ERRORS   ERR_USAGE: the copy is incomplete or cannot be checked, and has no file COPY_CHECK_OVERRIDE. Otherwise ERR_NOMEM and disk errors.
  */
 #pragma once
 
 #include "broker/cluster/identity.h"
 
-/* An operator creates this file to use a copy although it is incomplete. */
+/* An operator creates this file to use a copy although it may be incomplete. */
 #define COPY_CHECK_OVERRIDE "accept-incomplete"
 
 /* COPY_MAY_LACK_LOGS is a copy without an inventory, or with the override. */

@@ -3,7 +3,6 @@
  * KEPT TIMES  After `cp -a`, `rsync -a` or `tar`, the clock file was created later than it was modified.
  * NEW TIMES   After `cp -r` or `scp`, the lock file has a new modification time. The broker never writes to the lock file, and keeps
  *             its time in <data>/lock-time, as a decimal number of nanoseconds.
- * FINISHED    The tools that keep times set them when a file or folder is complete. So an interrupted one leaves a new time behind.
  * ORDER       A run removes both signs, so the finding is saved first.
  */
 #include "broker/cluster/copy_detection.h"
@@ -13,7 +12,7 @@
 
 #include <stdio.h>
 
-enum { TIME_TEXT_BYTES = 24, NAMES_BYTES_MAX = 256 << 20 };
+enum { TIME_TEXT_BYTES = 24 };
 
 static const char time_file[] = "lock-time", mark_file[] = "copy-accepted",
                   probe_file[] = "time-probe";
@@ -100,36 +99,7 @@ void copy_save_lock_time(struct env *env, const char *path)
     }
 }
 
-/* ---- unfinished copies ---- */
-
-/* `depth` is the number of levels below `name` that are searched. A missing name is skipped. */
-/* NOLINTNEXTLINE(misc-no-recursion): `depth` limits it */
-static enum err find_new_time(struct env *env, const char *dir, const char *name, int depth,
-                              char out[ENV_PATH_BYTES])
-{
-    char path[ENV_PATH_BYTES];
-    struct buf names;
-    const bool has_old_time = env_is_copy(env, small_file_path(dir, name, path));
-
-    buf_init(&names, NAMES_BYTES_MAX);
-    enum err e = depth > 0 ? env_list(env, path, &names) : OK;
-
-    if (!has_old_time && e != ERR_NOT_FOUND) {
-        (void)snprintf(out, ENV_PATH_BYTES, "%s", name);
-    }
-    e = e == ERR_NOT_FOUND || e == ERR_USAGE ? OK : e;
-    for (size_t at = 0; e == OK && out[0] == '\0' && at < names.len;) {
-        const char *child = (const char *)names.at + at;
-
-        e = find_new_time(env, dir, small_file_path(name, child, path), depth - 1, out);
-        at += strlen(child) + 1;
-    }
-    buf_deinit(&names);
-    return e;
-}
-
-/* On such a file system, the original itself looks like a copy. */
-static bool new_files_look_copied(struct env *env, const char *dir)
+bool copy_signs_are_meaningless(struct env *env, const char *dir)
 {
     char path[ENV_PATH_BYTES];
 
@@ -142,34 +112,13 @@ static bool new_files_look_copied(struct env *env, const char *dir)
     return looks_copied;
 }
 
-/* A mark that was copied with the directory says nothing about this copy. */
-static bool has_own_mark(struct env *env, const char *dir)
+bool copy_is_marked(struct env *env, const char *dir)
 {
     char path[ENV_PATH_BYTES];
 
     return small_file_exists(env, dir, mark_file) &&
            !env_is_copy(env, small_file_path(dir, mark_file, path)) &&
            load_time(env, dir, mark_file) == lock_time(env, dir);
-}
-
-enum err copy_find_unfinished(struct env *env, const char *path, char out[ENV_PATH_BYTES])
-{
-    static const struct {
-        const char *name;
-        int depth;
-    } folders[] = {{"journal", 1}, {"metadata", 1}, {"replicas", 1}, {"topics", 3}};
-
-    out[0] = '\0';
-    if (has_own_mark(env, path)) {
-        return OK;
-    }
-    for (size_t i = 0; i < COUNT_OF(folders) && out[0] == '\0'; i++) {
-        TRY(find_new_time(env, path, folders[i].name, folders[i].depth, out));
-    }
-    if (out[0] != '\0' && new_files_look_copied(env, path)) {
-        out[0] = '\0';
-    }
-    return OK;
 }
 
 enum err copy_mark(struct env *env, const char *path)

@@ -14,10 +14,10 @@ bool copy_detect(struct env *env, const char *data_dir, struct history_file *his
 bool copy_has_signs(struct env *env, const char *path, bool had_time);
 /* Blocks. Saves the lock time of a locked directory other than the home, as far as there is room. */
 void copy_save_lock_time(struct env *env, const char *path);
+/* Blocks, and writes a temporary file. True if even that file looks copied, as on a file system with wrong creation times. */
+bool copy_signs_are_meaningless(struct env *env, const char *dir);
 
-/* Blocks. For a directory with such signs, sets `out` to the relative path of a file or folder that the copying tool may not have
- * finished, or to "". After `cp -r`, nothing looks finished. May write a temporary file. Returns disk errors and ERR_NOMEM. */
-enum err copy_find_unfinished(struct env *env, const char *path, char out[ENV_PATH_BYTES]);
-/* Both block. While a directory is marked, it counts as a finished copy, even if its files change. The mark is durable. */
+/* These block. A durable mark keeps a directory looking copied while its files change. A copy of a marked directory is not marked. */
+bool copy_is_marked(struct env *env, const char *dir);
 enum err copy_mark(struct env *env, const char *path);
 void copy_unmark(struct env *env, const char *path);

@@ -213,7 +213,8 @@ static enum err check_new(const struct node *n, const struct directory *d)
 
     buf_deinit(&names);
     if (!is_empty) {
-        return fail(ERR_CORRUPT, "it has topics but no meta.properties: empty it, and restart");
+        return fail(ERR_CORRUPT,
+                    "it has topics but no meta.properties: copy it again or empty it, and restart");
     }
     return lacks_member(n->directories) && !directory_is_confirmed(n->env, d->path)
                ? fail(ERR_NOT_FOUND,

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Copies of log directories that were interrupted, or have not reached their disk."""
+import os
 import shutil
-import signal
 from pathlib import Path
 
+from ask import Client, patiently
+from batch import batch
 from disk.mounted import EXT4, Disk, inside
 from log_dirs_test import PATIENT, fill, grown, offline, placed, refusal, restart
 from node import CLI, WEIR, Node, Tests, run, until
@@ -94,7 +96,7 @@ def a_copy_after_a_crash_has_no_inventory(node):
     restart(node, "data", "a", "b")
     on_home = placed(node, "t")["data"]
     node.kill9()
-    for omitted, why in (("topics", "of topics/"), ("journal", "of journal/"), ("topics/t", "new time on topics")):
+    for omitted, why in (("topics", "of topics/"), ("journal", "of journal/"), ("topics/t", "no inventory")):
         copy(node, "data", omitted)
         for _ in range(2):
             assert why in refusal(restart, node, "copy", "a", "b")
@@ -106,21 +108,45 @@ def a_copy_after_a_crash_has_no_inventory(node):
     assert offline(node, "t") == on_home
 
 
-def a_killed_cp_after_a_crash_is_refused(node):
+def a_copy_after_a_crash_needs_a_confirmation(node):
     grown(node)
+    restore = WEIR, "cluster", "restore", "--yes", *(f"--data={node.data}/{one}" for one in ("data", "copy", "b"))
     node.kill9()
-    target = copy(node, "a", option="-r")
-    assert "no inventory" in refusal(restart, node, "data", "copy", "b")
-    shutil.rmtree(target)
-    target.mkdir()
-    run("cp", "-a", *(str(one) for one in Path(node.data, "a").iterdir() if one.name != "journal"), str(target))
-    run("prlimit", "--core=0", "--fsize=4096", "cp", "-a", f"{node.data}/a/journal", str(target), expect=-signal.SIGXFSZ)
-    run(CLI, "log", "verify", str(target), expect=7)
-    run(WEIR, "cluster", "restore", "--yes", *(f"--data={node.data}/{one}" for one in ("data", "copy", "b")), expect=1)
-    assert "new time on journal" in refusal(restart, node, "data", "copy", "b")
-    copy(node, "a")
+    for option in ("-r", "-a"):
+        target = copy(node, "a", option=option)
+        run(CLI, "log", "verify", str(target), expect=7)
+        run(*restore, expect=1)
+        assert "no inventory" in refusal(restart, node, "data", "copy", "b")
+    (target / "accept-incomplete").touch()
+    run(*restore)
+    for _ in range(2):
+        restart(node, "data", "copy", "b")
+        assert offline(node, "t") == []
+        node.kill9()
+
+
+def records_that_a_copy_lacks_are_reported_at_once(node):
+    lost = grown(node)[0]
+    restart(node, "data", "a", "b")
+    with Client(node.at) as client:
+        patiently(client.produce, "t", lost, batch(3))
+    node.kill9()
+    (copy(node, "a", f"topics/t/*-{lost}") / "accept-incomplete").touch()
     restart(node, "data", "copy", "b")
-    assert offline(node, "t") == []
+    assert b"corrupt data" in run(CLI, "cluster", "health", "-b", node.at, expect=7)
+
+
+def a_short_segment_is_reported_at_once(node):
+    with Client(node.at) as client:
+        client.create("t", 1, {"segment.bytes": "1048576"})
+    for _ in range(3):
+        run(CLI, "produce", "t", "-b", node.at, stdin=os.urandom(450_000).hex().encode())
+    node.stop()
+    first, *later = sorted(Path(node.data).glob("data/topics/t/*/*.log"))
+    assert later
+    os.truncate(first, 1000)
+    node.start()
+    assert b"corrupt data" in run(CLI, "cluster", "health", "-b", node.at, expect=7)
 
 
 def a_copy_survives_a_power_loss():
@@ -147,7 +173,8 @@ def main():
     else:
         tests.test(a_copy_survives_a_power_loss)
     for test in (an_incomplete_copy_is_refused, a_single_directory_is_checked_too, an_accepted_loss_leaves_sole_replicas_offline,
-                 a_copy_after_a_crash_has_no_inventory, a_killed_cp_after_a_crash_is_refused, old_files_do_not_hide_an_interrupted_refresh,
+                 a_copy_after_a_crash_has_no_inventory, a_copy_after_a_crash_needs_a_confirmation,
+                 records_that_a_copy_lacks_are_reported_at_once, a_short_segment_is_reported_at_once, old_files_do_not_hide_an_interrupted_refresh,
                  a_refusal_and_a_restore_keep_the_inventories, an_unfinished_move_is_no_corruption):
         with Node("node.id=1") as node:
             tests.test(test, node)

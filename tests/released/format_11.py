@@ -82,6 +82,8 @@ def write_more(cluster, client):
 
 def the_move_and_the_link_continue():
     cluster = with_directories(three_nodes.unpacked(ARCHIVE, *SETTINGS))
+    for identity in pathlib.Path(cluster.folder).glob("*/*/meta.properties"):  # a killed node has no inventory
+        identity.with_name("accept-incomplete").touch()
     node = cluster.members[0]
     assert forget_entries(f"{node.data}/b") and partial_copies(node)
     with cluster:

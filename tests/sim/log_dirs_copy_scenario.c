@@ -3,13 +3,12 @@
  * MODEL    The number of records in each unreplicated partition. A startup is either refused, and then the original still works, or it
  *          keeps all records, also through a power loss.
  */
+#include "base/durable_file.h"
 #include "broker/core/directories.h"
 #include "broker/node_life.h"
 #include "tests/sim/script_records.h"
 #include "tests/sim/sim_disk_copy.h"
 #include "tests/sim/sim_mount.h"
-
-#include <stdio.h>
 
 #define SOLE     "sole"
 #define ORIGINAL "/original"
@@ -178,7 +177,6 @@ SCENARIO(log_dirs_stop_although_the_inventory_cannot_be_saved, SIM_FEW_SEEDS)
     SCENARIO_CHECK(sim_disk_fault_count(c.disk) > faults &&
                        !sim_disk_exists(c.disk, ORIGINAL "/inventory"),
                    "the inventory was saved");
-    sim_disk_copy(c.disk, ORIGINAL, c.disk, c.path);
     start(&c);
     finish(&c);
 }
@@ -209,27 +207,23 @@ static void put_back(struct copies *c)
     }
 }
 
-static const char *in_copy(const struct copies *c, const char *name, char out[ENV_PATH_BYTES])
+static void confirm(const struct copies *c)
 {
-    (void)snprintf(out, ENV_PATH_BYTES, "%s/%s", c->path, name);
-    return out;
+    char path[ENV_PATH_BYTES];
+
+    sim_disk_put(c->disk, small_file_path(c->path, "accept-incomplete", path), BYTES(""));
 }
 
-SCENARIO(log_dirs_refuse_an_interrupted_copy_after_a_crash, SIM_FEW_SEEDS)
+SCENARIO(log_dirs_refuse_an_unconfirmed_copy_after_a_crash, SIM_FEW_SEEDS)
 {
-    static const char *const folders[] = {"journal", "topics", ("topics/" SOLE)};
-    char path[ENV_PATH_BYTES];
     struct copies c;
 
     begin(&c, run, LAYOUT_FURTHER + run->seed % 2);
     kill_and_save(&c);
-    for (size_t i = 0; i < COUNT_OF(folders); i++) {
-        put_back(&c);
-        sim_disk_touch_one(c.disk, in_copy(&c, folders[i], path));
-        check_refused(&c, path);
-        check_refused(&c, path);
-    }
     put_back(&c);
+    check_refused(&c, "its inventory");
+    check_refused(&c, "its inventory");
+    confirm(&c);
     start(&c);
     finish(&c);
 }
@@ -265,15 +259,14 @@ SCENARIO(log_dirs_keep_omitted_logs_offline_through_crashes, SIM_FEW_SEEDS)
     kill_and_save(&c);
     for (uint64_t op = 1; op < STARTUP_OPS_MAX && !has_started; op++) {
         put_back(&c);
-        sim_disk_remove(c.disk, in_copy(&c, "topics/" SOLE, path));
-        if (run->seed / 2 % 2 == 1) {
-            sim_disk_put(c.disk, in_copy(&c, "accept-incomplete", path), BYTES(""));
-        }
+        sim_disk_remove(c.disk, small_file_path(c.path, "topics/" SOLE, path));
+        confirm(&c);
         has_started = starts_with_offline_logs(&c, op);
         (void)starts_with_offline_logs(&c, 0);
     }
     SCENARIO_CHECK(has_started, "no startup completes");
     put_back(&c);
+    confirm(&c);
     start(&c);
     finish(&c);
 }

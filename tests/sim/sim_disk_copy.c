@@ -58,14 +58,6 @@ static void copy_file(const struct sim_file *from, struct sim_disk *to, const ch
     to->tree.block_count += file->block_count;
 }
 
-static void set_is_copy(struct sim_disk *d, const char *path, bool is_copy)
-{
-    struct sim_place at;
-
-    ASSERT(sim_tree_find(&d->tree, path, &at) && at.inode != NULL);
-    at.inode->is_copy = is_copy;
-}
-
 /* NOLINTNEXTLINE(misc-no-recursion): the length of a path limits the depth */
 static void copy_inode(const struct sim_inode *from, struct sim_disk *to, const char *path,
                        bool syncs)
@@ -81,7 +73,6 @@ static void copy_inode(const struct sim_inode *from, struct sim_disk *to, const 
         join(child, path, from->now.at[i].name);
         copy_inode(from->now.at[i].inode, to, child, syncs);
     }
-    set_is_copy(to, path, true);
 }
 
 static void replace(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
@@ -108,7 +99,10 @@ void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, s
 
 void sim_disk_touch_one(struct sim_disk *d, const char *path)
 {
-    set_is_copy(d, path, false);
+    struct sim_place at;
+
+    ASSERT(sim_tree_find(&d->tree, path, &at) && at.inode != NULL);
+    at.inode->is_copy = false;
 }
 
 void sim_disk_touch(struct sim_disk *d)

@@ -39,13 +39,14 @@ TEST(an_inventory_ends_even_on_a_full_disk)
     sim_free(sim);
 }
 
-static bool only_new_files_look_copied(struct env *env, const char *path)
+static bool all_files_look_copied(struct env *env, const char *path)
 {
     (void)env;
-    return strstr(path, "/topics") == NULL;
+    (void)path;
+    return true;
 }
 
-TEST(a_copy_without_an_inventory_must_look_finished)
+TEST(a_copy_without_an_inventory_needs_a_confirmation)
 {
     struct sim *sim = sim_new(1, NULL);
     struct sim_node *node = sim_node_add(sim, "10.0.0.1");
@@ -61,12 +62,8 @@ TEST(a_copy_without_an_inventory_must_look_finished)
     CHECK_OK(copy_check(env, "/data", &id, &kind));
     CHECK_EQ(kind, COPY_NONE);
     sim_disk_copy(disk, "/data", disk, "/copy");
-    sim_disk_fault_add(disk, &(struct sim_disk_fault){
-                                 .op = SIM_DISK_LIST, .path_part = "a-0", .nth = 1, .err = ERR_IO});
-    CHECK_ERR(copy_check(env, "/copy", &id, &kind), ERR_IO);
-    CHECK_OK(copy_check(env, "/copy", &id, &kind));
+    CHECK_ERR(copy_check(env, "/copy", &id, &kind), ERR_USAGE);
 
-    sim_disk_touch_one(disk, "/copy/topics/t/a-0/0.log");
     sim_disk_fault_add(disk,
                        &(struct sim_disk_fault){
                            .op = SIM_DISK_WRITE, .nth = 1, .for_ever = true, .err = ERR_NOSPACE});
@@ -78,7 +75,6 @@ TEST(a_copy_without_an_inventory_must_look_finished)
 
     /* The mark does not cover a copy of the copy. */
     sim_disk_copy(disk, "/copy", disk, "/second");
-    sim_disk_touch_one(disk, "/second/topics");
     CHECK_ERR(copy_check(env, "/second", &id, &kind), ERR_USAGE);
     sim_disk_touch(disk);
     CHECK_ERR(copy_check(env, "/second", &id, &kind), ERR_USAGE);
@@ -87,7 +83,7 @@ TEST(a_copy_without_an_inventory_must_look_finished)
     const struct env_vtable *real = env->v;
     struct env_vtable calls = *real;
 
-    calls.is_copy = only_new_files_look_copied;
+    calls.is_copy = all_files_look_copied;
     env->v = &calls;
     CHECK_OK(copy_check_if_copied(env, "/data", &id, &kind));
     env->v = real;
