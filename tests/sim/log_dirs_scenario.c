@@ -248,6 +248,7 @@ SCENARIO(log_dirs_lose_only_the_replicas_of_a_failed_disk, SIM_FEW_SEEDS)
     sim_mount_set(d.stage.brokers[0].machine, d.a[0], true);
     if (fault == OLDER_COPY) {
         sim_disk_copy(d.a[0], "/newer", d.a[0], "/a");
+        sim_disk_touch_one(d.a[0], "/a/meta.properties"); /* it stands for the original disk */
     }
     start(&d, "/b,/a/,/data0");
     wait_until_whole(&d);
