@@ -34,10 +34,14 @@ def check_new_group(node):
         patiently(client.commit, "new", "wide", {0: 1}, *patiently(join, client, "new"))
 
 
-def fetches(node, topic_id, group):
+def fetch_errors(node, topic_id, group):
     with Member(node.at, f"share-{group}", topic_id) as member:
         results = parts(member.share_fetch({p: [] for p in range(PARTITIONS)}, max_wait_ms=100)).values()
-        return all(p["error_code"] == "NONE" for p in results)
+        return {p["error_code"] for p in results} - {"NONE"}
+
+
+def fetches(node, topic_id, group):
+    return not fetch_errors(node, topic_id, group)
 
 
 def all_groups_are_loaded(node):
@@ -98,7 +102,11 @@ def stored_share_groups_load():
             until(lambda g=group: fetches(node, topic_id, g), "the group has started")
         assert numbers(node)["weir_memory_used_bytes", 'kind="queues"'] > 12 * MIB
         restart_with(node, 48)
-        until(lambda: fetches(node, topic_id, 0), "the groups are loaded")
+        try:
+            until(lambda: fetches(node, topic_id, 0), "the groups are loaded")
+        except AssertionError:
+            print(fetch_errors(node, topic_id, 0), node.log_of_this_start())
+            raise
         finding(node.at, "memory", "for queues")
         assert "do not fit" not in node.log_of_this_start()
         check_new_group(node)
