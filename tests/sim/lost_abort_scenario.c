@@ -185,7 +185,10 @@ SCENARIO(a_recovered_log_commits_unless_it_lost_an_abort, SIM_FEW_SEEDS)
     }
     for (int phase = 0; phase < PHASES; phase++) {
         if (disk_of_phase[phase] != disk_stage_current(s)) {
-            if (sim_random_below(s->cluster.random, 2) == 0) {
+            /* Another startup from disk 0 would expose its copy as an older one. */
+            if (sim_random_below(s->cluster.random, 2) == 0 &&
+                (disk_stage_current(s) != 0 ||
+                 script_leader(s->client, TRANSACTION_LOG, 0) != s->broker)) {
                 cluster_stage_power_cut(&s->cluster, script_leader(s->client, TRANSACTION_LOG, 0));
                 (void)script_leader(s->client, TRANSACTION_LOG, 0);
             }
