@@ -93,6 +93,12 @@ static const struct log_view *read_log(struct world *w, struct script_client *c,
     return view;
 }
 
+/* The bucket may have been copied before a failback truncated the mirror's own records (LOCAL in links.c). */
+static bool is_local_write(const char *topic, struct bytes value)
+{
+    return strcmp(topic, "mirrored") == 0 && bytes_equal(value, BYTES("-1"));
+}
+
 /* Returns the end of the restored partition. */
 static int64_t compare(struct world *w, const struct site *spare, const char *topic,
                        struct command_result report, int64_t local_start)
@@ -106,7 +112,8 @@ static int64_t compare(struct world *w, const struct site *spare, const char *to
                    "a disk had %s only from offset %" PRId64 " on, but the restore says:\n%s%s",
                    topic, local_start, report.out, report.err);
     for (int64_t offset = live->start; offset < end; offset++) {
-        SCENARIO_CHECK(bytes_equal(restored->values[offset], live->values[offset]),
+        SCENARIO_CHECK(bytes_equal(restored->values[offset], live->values[offset]) ||
+                           is_local_write(topic, restored->values[offset]),
                        "offset %" PRId64 " of the restored %s differs", offset, topic);
     }
     return restored->end;
