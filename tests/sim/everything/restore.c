@@ -4,20 +4,24 @@
  * CHECKED  Every tiered partition comes back at least up to what had left a disk by then, and serves the
  *          cluster's records at their offsets. It commits no record that the cluster has aborted, and accepts writes at its end.
  */
+#include "broker/image/cluster_links.h"
 #include "tests/sim/command.h"
-#include "tests/sim/everything/world.h"
+#include "tests/sim/everything/replicas.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/site.h"
 #include "tests/sim/tiered_model.h"
 
+#define MIRROR_TOPIC "mirrored"
+
 enum { COPY_PERCENT = 10, FAILURES_MAX = 200, RETRY_US = 100 * MS_US };
 
 /* The first partition of each topic is checked. */
-static const char *const topics[] = {TIERED_TOPIC, LEDGER_TOPIC, "mirrored"};
+static const char *const topics[] = {TIERED_TOPIC, LEDGER_TOPIC, MIRROR_TOPIC};
 
 struct restore {
     struct bucket *copy; /* NULL before the bucket is copied, and after the restore */
     int64_t local_starts[COUNT_OF(topics)];
+    bool was_mirror_copying; /* when the bucket was copied */
 };
 
 /* What a read_committed consumer gets. */
@@ -37,6 +41,16 @@ static void release(struct world *w, void *state)
     }
 }
 
+static bool is_mirror_copying(const struct world *w)
+{
+    const struct image *image = replicas_image(w);
+    const struct image_topic *topic =
+        image == NULL ? NULL : image_topic_by_name(image, BYTES(MIRROR_TOPIC));
+    const struct mirror_record *mirror = topic == NULL ? NULL : image_mirror(image, topic->id);
+
+    return mirror != NULL && mirror->state == MIRROR_COPYING;
+}
+
 static void act(struct world *w, void *state)
 {
     const struct bucket *live = w->cluster.bucket;
@@ -47,6 +61,7 @@ static void act(struct world *w, void *state)
     }
     release(w, r);
     r->copy = bucket_new(w->sim);
+    r->was_mirror_copying = is_mirror_copying(w);
     for (uint32_t i = 0; i < bucket_object_count(live); i++) {
         bucket_write(r->copy, bucket_key_at(live, i), bucket_read(live, bucket_key_at(live, i)));
     }
@@ -93,27 +108,36 @@ static const struct log_view *read_log(struct world *w, struct script_client *c,
     return view;
 }
 
-/* The bucket may have been copied before a failback truncated the mirror's own records (LOCAL in links.c). */
-static bool is_local_write(const char *topic, struct bytes value)
+/* A failback truncates the mirror's own records (LOCAL in links.c). A bucket that was copied earlier still ends with them.
+ * Returns the offset at which they begin in such a bucket, and otherwise `end`. */
+static int64_t common_end(const struct world *w, const struct restore *r, const char *topic,
+                          const struct log_view *restored, int64_t end)
 {
-    return strcmp(topic, "mirrored") == 0 && bytes_equal(value, BYTES("-1"));
+    if (strcmp(topic, MIRROR_TOPIC) == 0 && !r->was_mirror_copying && is_mirror_copying(w)) {
+        while (end > 0 && bytes_equal(restored->values[end - 1], BYTES("-1"))) {
+            end--;
+        }
+    }
+    return end;
 }
 
 /* Returns the end of the restored partition. */
-static int64_t compare(struct world *w, const struct site *spare, const char *topic,
-                       struct command_result report, int64_t local_start)
+static int64_t compare(struct world *w, const struct restore *r, const struct site *spare, size_t t,
+                       struct command_result report)
 {
+    const char *topic = topics[t];
+    const int64_t local_start = r->local_starts[t];
     const struct log_view *restored = read_log(w, spare->client, topic);
     const struct log_view *live = read_log(w, w->admin, topic);
     const int64_t end =
         MAX(command_number(command_row(report.out, "name", topic), "end"), (int64_t)0);
+    const int64_t compared_end = common_end(w, r, topic, restored, end);
 
     SCENARIO_CHECK(local_start <= MAX(end, live->start) && restored->start <= live->start,
                    "a disk had %s only from offset %" PRId64 " on, but the restore says:\n%s%s",
                    topic, local_start, report.out, report.err);
-    for (int64_t offset = live->start; offset < end; offset++) {
-        SCENARIO_CHECK(bytes_equal(restored->values[offset], live->values[offset]) ||
-                           is_local_write(topic, restored->values[offset]),
+    for (int64_t offset = live->start; offset < compared_end; offset++) {
+        SCENARIO_CHECK(bytes_equal(restored->values[offset], live->values[offset]),
                        "offset %" PRId64 " of the restored %s differs", offset, topic);
     }
     return restored->end;
@@ -165,7 +189,7 @@ static void verify(struct world *w, void *state)
                           spare->addresses);
     }
     for (size_t t = 0; t < COUNT_OF(topics); t++) {
-        const int64_t end = compare(w, spare, topics[t], report, r->local_starts[t]);
+        const int64_t end = compare(w, r, spare, t, report);
 
         if (end > 0) {
             check_write(w, spare, topics[t], end);
