@@ -3,12 +3,6 @@
 
 #include "broker/core/node.h"
 
-/* Converts the value of a setting. A negative one is 0, and one that is too large saturates. */
-static inline uint64_t us_of_ms(int64_t ms)
-{
-    return ms < 0 ? 0 : MIN((uint64_t)ms, UINT64_MAX / US_PER_MS) * US_PER_MS;
-}
-
 /* Returns the size limit of a journal on a disk of this size. */
 uint64_t node_data_journal_bytes(const struct node *n, uint64_t disk_bytes);
 /* Blocks. Recovers the directories and opens all logs. Returns ERR_EXISTS if another broker uses a directory, ERR_USAGE if one is

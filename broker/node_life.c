@@ -136,7 +136,7 @@ static enum err connections_start(struct node *n)
             (size_t)MIN((uint64_t)config_i64(n->config, CONFIG_SOCKET_REQUEST_MAX_BYTES),
                         memory_shares_beside(n, 0).frame_bytes),
         .budget_bytes = memory_shares_beside(n, 0).request_bytes,
-        .idle_us = us_of_ms(config_i64(n->config, CONFIG_CONNECTIONS_MAX_IDLE_MS)),
+        .idle_us = config_us(n->config, CONFIG_CONNECTIONS_MAX_IDLE_MS),
     };
 
     for (int i = 0; i < n->core_count; i++) {

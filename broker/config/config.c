@@ -326,6 +326,13 @@ int64_t config_i64(const struct config *c, enum config_key key)
     return c->values[key].number;
 }
 
+uint64_t config_us(const struct config *c, enum config_key key)
+{
+    const int64_t ms = config_i64(c, key);
+
+    return ms < 0 ? 0 : MIN((uint64_t)ms, UINT64_MAX / US_PER_MS) * US_PER_MS;
+}
+
 bool config_bool(const struct config *c, enum config_key key)
 {
     ASSERT(key < CONFIG_KEY_COUNT && broker_keys[key].type == CONFIG_BOOLEAN);

@@ -132,6 +132,8 @@ const char *config_warning(const struct config *c);
 /* BYTES_NULL: no value. */
 struct bytes config_text(const struct config *c, enum config_key key);
 int64_t config_i64(const struct config *c, enum config_key key);
+/* Returns a setting that is given in milliseconds as microseconds. A negative one is 0, and one that is too large saturates. */
+uint64_t config_us(const struct config *c, enum config_key key);
 bool config_bool(const struct config *c, enum config_key key);
 bool config_is_set(const struct config *c, enum config_key key);
 enum config_source config_source(const struct config *c, enum config_key key);
