@@ -44,9 +44,19 @@ static enum err sync_file_system(struct env *env, const char *dir)
 static enum err fail_incomplete(const char *path, const char *name)
 {
     return fail(ERR_USAGE,
-                "%s is an incomplete copy: copy it again, or create the file "
+                "%s is an incomplete copy: copy it again, or touch the file "
                 "'" COPY_CHECK_OVERRIDE "' in it. It lacks all or part of %s",
                 path, name);
+}
+
+/* An override that was copied with the directory was meant for an earlier copy. */
+static bool has_override(struct env *env, const char *path)
+{
+    char name[ENV_PATH_BYTES];
+
+    return small_file_exists(env, path, COPY_CHECK_OVERRIDE) &&
+           (!env_is_copy(env, small_file_path(path, COPY_CHECK_OVERRIDE, name)) ||
+            copy_signs_are_meaningless(env, path));
 }
 
 static bool has_inventory(struct env *env, const char *path, const struct identity *id)
@@ -85,7 +95,7 @@ static enum err compare(struct env *env, const char *path, const struct identity
     }
     return fail(ERR_USAGE,
                 "%s may be an incomplete copy: if it is the original, or 'diff -r' shows no "
-                "difference, create "
+                "difference, touch "
                 "the file '" COPY_CHECK_OVERRIDE
                 "' in it. Without a clean shutdown it has no inventory",
                 path);
@@ -93,7 +103,7 @@ static enum err compare(struct env *env, const char *path, const struct identity
 
 static enum copy_kind kind_of(struct env *env, const char *path, const struct identity *id)
 {
-    if (small_file_exists(env, path, COPY_CHECK_OVERRIDE)) {
+    if (has_override(env, path)) {
         return COPY_MAY_LACK_LOGS;
     }
     if (!copy_has_signs(env, path, id->inventory > 0 || id->has_roster || id->step > 0)) {
@@ -105,7 +115,7 @@ static enum copy_kind kind_of(struct env *env, const char *path, const struct id
 static enum err compare_and_sync(struct env *env, const char *path, const struct identity *id,
                                  enum copy_kind kind)
 {
-    TRY(small_file_exists(env, path, COPY_CHECK_OVERRIDE) ? OK : compare(env, path, id, kind));
+    TRY(has_override(env, path) ? OK : compare(env, path, id, kind));
     const enum err e = sync_file_system(env, path);
 
     return e == OK ? OK
@@ -129,9 +139,7 @@ enum err copy_check_if_copied(struct env *env, const char *path, const struct id
     if (uuid_is_zero(id->directory_id)) {
         TRY(inventory_finds_logs(env, path, &has_logs));
         *out = has_logs ? COPY_MAY_LACK_LOGS : COPY_NONE;
-        return !has_logs || small_file_exists(env, path, COPY_CHECK_OVERRIDE)
-                   ? OK
-                   : fail_incomplete(path, "meta.properties");
+        return !has_logs || has_override(env, path) ? OK : fail_incomplete(path, "meta.properties");
     }
     *out = kind_of(env, path, id);
     return *out == COPY_NONE ? OK : compare_and_sync(env, path, id, *out);
@@ -140,7 +148,9 @@ enum err copy_check_if_copied(struct env *env, const char *path, const struct id
 enum err copy_check_accept(struct env *env, const char *path, const struct identity *id,
                            enum copy_kind kind)
 {
-    const enum err e = kind != COPY_NONE && is_one_of_several(id) ? copy_mark(env, path) : OK;
+    const enum err e = kind != COPY_NONE && is_one_of_several(id)
+                           ? copy_mark(env, path, !has_override(env, path))
+                           : OK;
 
     return e == ERR_NOSPACE ? OK : e;
 }
@@ -173,13 +183,14 @@ void copy_check_forget(struct env *env, const char *path, enum copy_kind kind)
     if (kind == COPY_NONE) {
         return;
     }
-    if (small_file_exists(env, path, COPY_CHECK_OVERRIDE)) {
+    if (has_override(env, path)) {
         log_warn(
             "using a copy that may be incomplete, because it has the file " COPY_CHECK_OVERRIDE,
             "path=%s", path);
-        (void)env_unlink(env, small_file_path(path, COPY_CHECK_OVERRIDE, name));
     }
     copy_unmark(env, path);
+    (void)env_sync_dir(env, path); /* a mark without its override would be refused */
+    (void)env_unlink(env, small_file_path(path, COPY_CHECK_OVERRIDE, name));
 }
 
 enum err copy_check_metadata(const struct node *n)

@@ -12,7 +12,7 @@
 
 #include "broker/cluster/identity.h"
 
-/* An operator creates this file to use a copy although it may be incomplete. */
+/* An operator creates this file to use a copy although it may be incomplete. It must stay until copy_check_forget(). */
 #define COPY_CHECK_OVERRIDE "accept-incomplete"
 
 /* COPY_MAY_LACK_LOGS is a copy without an inventory, or with the override. */

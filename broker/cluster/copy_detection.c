@@ -121,9 +121,9 @@ bool copy_is_marked(struct env *env, const char *dir)
            load_time(env, dir, mark_file) == lock_time(env, dir);
 }
 
-enum err copy_mark(struct env *env, const char *path)
+enum err copy_mark(struct env *env, const char *path, bool is_verified)
 {
-    return save_time(env, path, mark_file, lock_time(env, path));
+    return save_time(env, path, mark_file, is_verified ? lock_time(env, path) : UINT64_MAX);
 }
 
 void copy_unmark(struct env *env, const char *path)

@@ -17,7 +17,8 @@ void copy_save_lock_time(struct env *env, const char *path);
 /* Blocks, and writes a temporary file. True if even that file looks copied, as on a file system with wrong creation times. */
 bool copy_signs_are_meaningless(struct env *env, const char *dir);
 
-/* These block. A durable mark keeps a directory looking copied while its files change. A copy of a marked directory is not marked. */
+/* These block. A durable mark keeps a directory looking copied while its files change.
+ * copy_is_marked() is true only for a mark with `is_verified`, and not in a further copy of the directory. */
 bool copy_is_marked(struct env *env, const char *dir);
-enum err copy_mark(struct env *env, const char *path);
+enum err copy_mark(struct env *env, const char *path, bool is_verified);
 void copy_unmark(struct env *env, const char *path);

@@ -79,6 +79,15 @@ TEST(a_copy_without_an_inventory_needs_a_confirmation)
     sim_disk_touch(disk);
     CHECK_ERR(copy_check(env, "/second", &id, &kind), ERR_USAGE);
 
+    /* An override can be withdrawn, and does not cover a further copy either. */
+    sim_disk_put(disk, "/second/" COPY_CHECK_OVERRIDE, BYTES(""));
+    CHECK_OK(copy_check(env, "/second", &id, &kind));
+    CHECK_OK(copy_check_accept(env, "/second", &id, kind));
+    sim_disk_copy(disk, "/second", disk, "/third");
+    CHECK_ERR(copy_check(env, "/third", &id, &kind), ERR_USAGE);
+    sim_disk_remove(disk, "/second/" COPY_CHECK_OVERRIDE);
+    CHECK_ERR(copy_check(env, "/second", &id, &kind), ERR_USAGE);
+
     /* Meaningless creation times must not stop a node after each crash. */
     const struct env_vtable *real = env->v;
     struct env_vtable calls = *real;
