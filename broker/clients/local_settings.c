@@ -166,7 +166,7 @@ static const char *cordon_problem(const struct request *rq, const struct config_
     if (local_settings_are_own(rq, a)) {
         return log_dirs_can_cordon(rq->core->config, list) ? NULL : LOG_DIRS_CORDON_RULE;
     }
-    return b != NULL && b->log_dir_count > 0 && !bytes_equal(list, BYTES("*")) &&
+    return b != NULL && b->log_dir_count > 1 && !bytes_equal(list, BYTES("*")) &&
                    !is_subset(list, stored_value(rq, a, CORDON_SETTING))
                ? wrong_broker
                : NULL;

@@ -93,7 +93,7 @@ static inline uint8_t directory_count_to_register(const struct node *n)
 {
     const int count = directory_count(n) - !directory_takes_replicas(n, DIRECTORY_HOME);
 
-    return (uint8_t)(count > 1 ? count : 0);
+    return (uint8_t)(directory_count(n) > 1 ? count : 0);
 }
 
 /* Returns NULL after startup, and if the directory is offline. */

@@ -150,8 +150,9 @@ struct image_broker {
     /* process.roles: it has no replicas of partitions, and no clients but those of controllers; or it has no vote about
      * metadata. Neither: it is both. */
     bool only_controls, never_controls;
-    bool starts_cordoned;  /* by its static settings; see broker/image/cordon.h */
-    uint8_t log_dir_count; /* 0 if it has one, and below FEATURE_LEVEL_8 */
+    bool starts_cordoned; /* by its static settings; see broker/image/cordon.h */
+    /* The directories for replicas. 0 if the node has one directory in all, and below FEATURE_LEVEL_8. */
+    uint8_t log_dir_count;
     int16_t feature_level; /* the highest that it supports, as it has registered */
 };
 

@@ -19,14 +19,17 @@ from lost_disks_test import (
 )
 from node import WAIT_S, Tests, until
 from transaction_client import (
+    AnyNode,
     NewProducer,
     Producer,
     committed,
-    described,
+    finish,
     refused,
     repeat,
     stable_end,
 )
+
+ABORT_POSITIONS_MAX = 1024  # TXN_ABORTS_PARTITIONS_MAX
 
 
 def consumers_continue_after_a_sole_replica_has_gone_back(directory):
@@ -157,28 +160,6 @@ def a_returned_log_is_compacted():
         until(lambda: len(weir(cluster.at, "consume", "t", "-e")[0].splitlines()) == PARTITIONS, "one record in each partition")
 
 
-class AnyNode:
-    """Sends each request to the node that is its leader or coordinator."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-
-    def call(self, *arguments, **fields):
-        def ask(client):
-            response = client.call(*arguments, **fields)
-            for error in "NOT_COORDINATOR", "NOT_LEADER_OR_FOLLOWER":
-                if error in str(response):
-                    accept({"error_code": error}, arguments[0])
-            return response
-
-        return on_leader(self.cluster, ask)
-
-
-def end(producer, commit):
-    repeat(producer.end, commit)
-    until(lambda: described(producer.client, producer.name)["transaction_state"].startswith("Complete"))
-
-
 def move_to_node_1(client, topic):
     moves = [{"name": topic, "partitions": [{"partition_index": 0, "replicas": [1]}]}]
     until(lambda: client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=moves)["error_code"] == "NONE")
@@ -214,7 +195,7 @@ def a_transaction_that_its_coordinator_has_lost_is_never_committed(version):
         producer.send("copied", 0, b"next")
         repeat(producer.commit_offset, "exact", "copied", 1, 0)
         weir(cluster.at, "txn", "abort", "--hanging", "0s", "--yes")
-        end(producer, True)
+        finish(producer, True)
         assert committed(client, "copied", 0) == [b"next"]
         offsets = client.call("offset_fetch", 7, group_id="exact", topics=None, require_stable=True)["topics"][0]["partitions"]
         assert [(p["partition_index"], p["committed_offset"]) for p in offsets] == [(1, 0)], offsets
@@ -228,12 +209,12 @@ def a_lost_abort_marker_commits_no_offset():
         repeat(producer.commit_offset, "exact", "t", 0, 1)
         serve_from(cluster, "empty", "probe")
         retry(cluster.at, "partition", "recover", "--yes", "--accept-loss")
-        end(producer, False)
+        finish(producer, False)
         serve_from(cluster, "data", "returned")
         assert refused(repeat, producer.commit_offset, "exact", "t", 1, 1) == "TRANSACTION_ABORTABLE"
-        end(producer, False)
+        finish(producer, False)
         repeat(producer.commit_offset, "exact", "t", 1, 1)
-        end(producer, True)
+        finish(producer, True)
         assert list(on_leader(cluster, lambda one: one.committed("exact"))) == [("t", 1)]
 
 
@@ -243,13 +224,13 @@ def a_lost_abort_marker_commits_nothing(version):
         producer = (Producer if version == 1 else NewProducer)(client, "writer", 600000)
         producer.send("t", 0, b"aborted")
         serve_from(cluster, "empty", "probe")
-        end(producer, False)
+        finish(producer, False)
         serve_from(cluster, "data", "returned")
         assert refused(producer.send, "t", 0, b"refused") == "INVALID_TXN_STATE"
-        end(producer, False)
+        finish(producer, False)
         for value in b"first", b"second":
             producer.send("t", 0, value)
-        end(producer, True)
+        finish(producer, True)
         assert committed(client, "t", 0, 3) == [b"first", b"second"]
 
 
@@ -260,16 +241,43 @@ def a_later_commit_marker_ends_an_old_transaction(version, first_commits):
         producer = (Producer if version == 1 else NewProducer)(client, "writer", 600000)
         producer.send("t", 0, b"first")
         serve_from(cluster, "empty", "probe")
-        end(producer, first_commits)
+        finish(producer, first_commits)
         producer.sequence = {}
         producer.send("t", 0, b"lost")
         for member in cluster.members[1:]:
             kill([member])
             await_health(cluster)
         serve_from(cluster, "data", "returned")
-        end(producer, True)
+        finish(producer, True)
         assert stable_end(client, "t", 0) == 5
         assert committed(client, "t", 0, 3) == ([b"first"] if first_commits else [])
+
+
+def a_new_metadata_disk_splits_no_commit_after_a_wide_abort():
+    cluster = Cluster()
+    node = cluster.members[0]
+    use(node, "a")
+    node.set(f"metadata.log.dir={node.data}/data")
+    with cluster:
+        create(cluster, "copied")
+        create_on(node, [1])
+        retry(cluster.at, "topic", "create", "wide", "-p", str(ABORT_POSITIONS_MAX), "-r", "1")
+        client = AnyNode(cluster)
+        producer = Producer(client, "writer", 600000)
+        repeat(producer.add, "wide", *range(ABORT_POSITIONS_MAX))
+        finish(producer, False)
+        producer.send("t", 0, b"refused")
+        assert refused(repeat, producer.end, True) == "UNKNOWN_PRODUCER_ID"
+        finish(producer, False)
+        producer = Producer(client, "writer", 600000)
+        for topic in "t", "copied":
+            producer.send(topic, 0, b"retried")
+        node.stop()
+        repeat(producer.end, True)
+        node.set(f"metadata.log.dir={node.data}/new")
+        replace_home(node, "a")
+        finish(producer, True)
+        assert committed(client, "t", 0) == on_leader(cluster, lambda one: committed(one, "copied", 0)) == [b"retried"]
 
 
 def a_returning_disk_keeps_its_records_until_it_is_registered():
@@ -300,4 +308,5 @@ for version in 1, 2:
     for first_commits in False, True:
         tests.test(a_later_commit_marker_ends_an_old_transaction, version, first_commits)
 tests.test(a_lost_abort_marker_commits_no_offset)
+tests.test(a_new_metadata_disk_splits_no_commit_after_a_wide_abort)
 tests.end()

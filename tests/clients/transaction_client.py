@@ -3,6 +3,8 @@ import time
 
 from ask import Refused, accept, patiently
 from batch import HEADER_BYTES, batch, record, records
+from cluster import on_leader
+from node import until
 
 PARTITIONS, TIMEOUT_MS, PATIENCE_S = 3, 60000, 60
 SOON = ("CONCURRENT_TRANSACTIONS", "NOT_ENOUGH_REPLICAS", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS",
@@ -35,10 +37,10 @@ class Producer:
                                          producer_id=-1, producer_epoch=-1), "InitProducerId")
         return answer["producer_id"], answer["producer_epoch"]
 
-    def add(self, topic, partition):
+    def add(self, topic, *partitions):
         answer = self.client.call("add_partitions_to_txn", 3, v3_and_below_transactional_id=self.name,
                                   v3_and_below_producer_id=self.id, v3_and_below_producer_epoch=self.epoch,
-                                  v3_and_below_topics=[{"name": topic, "partitions": [partition]}])
+                                  v3_and_below_topics=[{"name": topic, "partitions": list(partitions)}])
         error = answer["results_by_topic_v3_and_below"][0]["results_by_partition"][0]["partition_error_code"]
         accept({"error_code": error}, "AddPartitionsToTxn")
 
@@ -145,3 +147,26 @@ def refused(function, *arguments):
 
 def described(client, name):
     return client.call("describe_transactions", 0, transactional_ids=[name])["transaction_states"][0]
+
+
+class AnyNode:
+    """Sends each request to the node that is its leader or coordinator."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def call(self, *arguments, **fields):
+        def ask(client):
+            response = client.call(*arguments, **fields)
+            for error in "NOT_COORDINATOR", "NOT_LEADER_OR_FOLLOWER":
+                if error in str(response):
+                    accept({"error_code": error}, arguments[0])
+            return response
+
+        return on_leader(self.cluster, ask)
+
+
+def finish(producer, commit):
+    """Ends the transaction, and waits for its markers."""
+    repeat(producer.end, commit)
+    until(lambda: described(producer.client, producer.name)["transaction_state"].startswith("Complete"))

@@ -21,7 +21,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct uuid topic_id = wire_uuid(&r);
     const int32_t partitions = wire_u8(&r);
     size_t memory = 0;
-    struct txn_aborts *a = txn_aborts_decode(&memory, input);
+    struct txn_aborts *a, *loaded;
+
+    ASSERT(txn_aborts_decode(&memory, input, &a) == OK);
     const bool is_new = a == NULL;
 
     ASSERT(size >= MARKER_POSITION_BYTES || is_same(at, MARKER_POSITION_UNKNOWN));
@@ -33,8 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     buf_init(&encoded, TXN_ABORTS_ENCODED_BYTES_MAX);
     ASSERT(txn_aborts_encode(a, &encoded) == OK);
-    struct txn_aborts *loaded = txn_aborts_decode(&memory, buf_view(&encoded));
-
+    ASSERT(txn_aborts_decode(&memory, buf_view(&encoded), &loaded) == OK);
     buf_deinit(&encoded);
     ASSERT(loaded != NULL);
     for (int32_t p = 0; p < partitions; p++) {

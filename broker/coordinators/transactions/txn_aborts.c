@@ -161,10 +161,11 @@ static bool take_entry(struct varint_reader *r, struct entry *e)
            varlong_take(r, &e->offset);
 }
 
-struct txn_aborts *txn_aborts_decode(size_t *memory, struct bytes encoded)
+enum err txn_aborts_decode(size_t *memory, struct bytes encoded, struct txn_aborts **out)
 {
+    *out = NULL;
     if (encoded.len == 0 || encoded.at[0] != VERSION) {
-        return NULL;
+        return OK;
     }
     const struct varint_reader all = {encoded.at + 1, encoded.at + encoded.len};
     struct entry e = {.partition = -1};
@@ -175,14 +176,18 @@ struct txn_aborts *txn_aborts_decode(size_t *memory, struct bytes encoded)
 
         if (count == TXN_ABORTS_PARTITIONS_MAX || !take_entry(&r, &e) ||
             !is_before(&previous, &e)) {
-            return NULL;
+            return OK;
         }
     }
     struct txn_aborts *a = allocate(memory, count);
 
+    if (a == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the positions of a producer's aborts");
+    }
     e = (struct entry){0};
-    for (struct varint_reader r = all; a != NULL && a->count < count && take_entry(&r, &e);) {
+    for (struct varint_reader r = all; a->count < count && take_entry(&r, &e);) {
         a->at[a->count++] = e;
     }
-    return a;
+    *out = a;
+    return OK;
 }

@@ -18,9 +18,10 @@ enum { TXN_ABORTS_PARTITIONS_MAX = 1024, TXN_ABORTS_ENCODED_BYTES_MAX = 64 << 10
 /* One allocation, which is charged to *memory. Free it with mem_counted_free(). */
 struct txn_aborts;
 
-/* Both return NULL if out of memory. Decoding also does if the input is null, malformed, or of another version. */
+/* Returns NULL if out of memory. */
 struct txn_aborts *txn_aborts_new(size_t *memory);
-struct txn_aborts *txn_aborts_decode(size_t *memory, struct bytes encoded);
+/* Sets *out to NULL if the input is null, malformed, or of another version. The only error is ERR_NOMEM. */
+enum err txn_aborts_decode(size_t *memory, struct bytes encoded, struct txn_aborts **out);
 /* Appends the table to `out`, whose limit must leave TXN_ABORTS_ENCODED_BYTES_MAX. Can fail with ERR_NOMEM. */
 enum err txn_aborts_encode(const struct txn_aborts *a, struct buf *out);
 

@@ -18,7 +18,11 @@
  *          for the producer. Weir responds to the first such commit with the retriable CONCURRENT_TRANSACTIONS, and the client then
  *          sends the batch first.
  * EMPTY    A version 2 client may abort with no open transaction, because it cannot know whether its first request arrived.
+ * SPLIT    A new metadata disk recovers a node's sole replicas, although nobody has accepted a loss of their records. A commit marker
+ *          then needs the position of the last abort, or it becomes an abort there (RECOVERY in broker/partition/marker.h). If that
+ *          position is unknown, the commit is refused with UNKNOWN_PRODUCER_ID. Clients then abort and get a new epoch (KIP-360).
  */
+#include "base/log.h"
 #include "broker/coordinators/transactions/txn_aborts.h"
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "broker/image/cluster_links.h"
@@ -293,6 +297,49 @@ static bool was_reversed(const struct txns *t, const struct txn *one)
     return false;
 }
 
+/* A reassignment can end or be cancelled before the marker arrives, so both of its ends count. */
+static bool is_sole_with_several_dirs(const struct image *image, const struct image_partition *p)
+{
+    int32_t before = 0, after = 0;
+    bool has_several_dirs = false;
+
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        const struct image_broker *broker = image_broker_find(image, p->replicas[i]);
+        const bool joins = image_replica_joins(p, i), leaves = image_replica_leaves(p, i);
+
+        before += !joins || leaves;
+        after += joins || !leaves;
+        has_several_dirs = has_several_dirs || (broker != NULL && broker->log_dir_count > 0);
+    }
+    return has_several_dirs && MIN(before, after) <= 1;
+}
+
+/* See SPLIT. Positions apply only to the markers of their own epoch, so a commit that bumps the epoch has none. */
+static bool may_be_split(const struct txns *t, const struct txn *one, const struct ending *e)
+{
+    const struct image *image = t->base.host.image(t->base.host.context);
+    const struct txn_aborts *aborts = e->bumps ? NULL : one->aborts;
+
+    if (one->abort_free_epoch <= one->value.producer_epoch) {
+        return false;
+    }
+    for (int32_t i = 0; i < one->topic_count; i++) {
+        const struct image_topic *topic = image_topic_by_name(image, one->topics[i].name);
+
+        for (int32_t k = 0; topic != NULL && k < one->topics[i].count; k++) {
+            const int32_t partition = one->topics[i].partitions[k];
+
+            if (partition >= 0 && partition < topic->partition_count &&
+                is_sole_with_several_dirs(image, &topic->partitions[partition]) &&
+                !marker_position_is_before(txn_aborts_get(aborts, topic->id, partition),
+                                           MARKER_POSITION_UNKNOWN)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static enum kafka_error end(struct txns *t, struct txn *one, const struct ending *e)
 {
     bool retry = is_retry(&one->value, e);
@@ -306,6 +353,13 @@ static enum kafka_error end(struct txns *t, struct txn *one, const struct ending
         if (e->commit && was_reversed(t, one)) {
             txn_abort(t, one, true);
             return KAFKA_INVALID_TXN_STATE;
+        }
+        if (e->commit && may_be_split(t, one, e)) {
+            log_warn(
+                "commit refused, because not all aborts of this producer epoch are stored; "
+                "the producer must abort and retry, or restart",
+                "transactional_id=%.*s", BYTES_ARG(one->id));
+            return KAFKA_UNKNOWN_PRODUCER_ID;
         }
         prepare(t, one, e);
         return KAFKA_NONE;

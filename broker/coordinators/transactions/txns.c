@@ -277,7 +277,10 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         headers[record.header_count++] =
             (struct record_header){ABORT_FREE_HEADER, arena_format(a, "%d", one->abort_free_epoch)};
     }
-    if (one != NULL && one->aborts != NULL && txn_aborts_encode(one->aborts, &aborts) == OK) {
+    if (one != NULL && one->aborts != NULL) {
+        if (txn_aborts_encode(one->aborts, &aborts) != OK) {
+            coordinator_break(&t->base); /* a commit must not be stored without the positions */
+        }
         headers[record.header_count++] = (struct record_header){ABORTS_HEADER, buf_view(&aborts)};
     }
     if (t->host.rebuilds > 0) {
@@ -405,7 +408,7 @@ static enum err load_record(struct txns *t, const struct batch_header *batch,
     one->last_epoch = (int16_t)header_number(r, LAST_EPOCH_HEADER, TXN_EPOCH_MAX, TXN_NO_EPOCH);
     one->abort_free_epoch = (int32_t)header_number(r, ABORT_FREE_HEADER, TXN_EPOCH_MAX + 1, 0);
     mem_counted_free(one->aborts);
-    one->aborts = txn_aborts_decode(txns_memory(t), header_value(r, ABORTS_HEADER));
+    TRY(txn_aborts_decode(txns_memory(t), header_value(r, ABORTS_HEADER), &one->aborts));
     one->idle_stamp_ms =
         coordinator_record_stamp(&t->base, r->headers, value.transaction_last_update_timestamp_ms);
     return OK;
