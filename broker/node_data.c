@@ -187,9 +187,9 @@ static void name_cluster(const struct node *n, struct identity *id)
 }
 
 /* A directory that was offline can have journals although the node stopped cleanly. */
-static bool only_others_are_unclean(const struct node *n)
+static bool has_old_journals(const struct node *n)
 {
-    for (int i = 1; i < directory_count(n) && !store_recover_unclean(n->recovery); i++) {
+    for (int i = 0; i < directory_count(n); i++) {
         if (directory_recovery(n, i) != NULL && store_recover_unclean(directory_recovery(n, i))) {
             return true;
         }
@@ -211,9 +211,6 @@ static enum err identify(struct node *n, struct home *home)
 
     TRY(identity_open(n->env, n->data_dir, n->broker_id, config_text(n->config, CONFIG_CLUSTER_ID),
                       &id));
-    if (store_recover_unclean(n->recovery)) {
-        TRY(unclean_end_count(n, &id));
-    }
     name_cluster(n, &id);
     n->directory_id = id.directory_id;
     n->founder = id.founder;
@@ -227,7 +224,9 @@ static enum err identify(struct node *n, struct home *home)
     TRY(directories_open(n, &id, home->kind));
     TRY(copy_check_end(n->env, n->data_dir, &id, home->kind));
     copy_check_forget(n->env, n->data_dir, home->kind);
-    TRY(only_others_are_unclean(n) ? unclean_end_count(n, &id) : OK);
+    /* It is counted only now, so that refused startups raise no leader epochs. */
+    n->had_unclean_end = has_old_journals(n);
+    TRY(n->had_unclean_end ? unclean_end_count(n, &id) : OK);
     n->unclean_ends = id.unclean_ends;
     home->id = id;
     return OK;

@@ -107,9 +107,10 @@ struct node {
                           void (*each)(void *context, const struct client_view *one),
                           void *context);
     int32_t
-        unclean_ends;  /* of the data directory, this start's included; broker/cluster/identity.h */
-    bool ends_unsaved; /* this start's is not in the directory yet */
-    uint32_t starts;   /* of this node in a cluster, this one included: never the same twice */
+        unclean_ends; /* of the data directory, this start's included; broker/cluster/identity.h */
+    bool had_unclean_end; /* directly before this startup */
+    bool ends_unsaved;    /* this start's is not in the directory yet */
+    uint32_t starts;      /* of this node in a cluster, this one included: never the same twice */
     struct env_thread *threads[CORE_COUNT_MAX];
     struct env_lane *read_lane, *slow_lane; /* of all cores */
     struct node_tls *tls; /* broker/security/node_tls.h; NULL: every listener is PLAINTEXT */

@@ -27,6 +27,7 @@
 #include "broker/peers/peer_history.h"
 #include "broker/replica/replica_id.h"
 #include "broker/replica/replica_takeover.h"
+#include "protocol/election_type.h"
 #include "protocol/reused_offsets.h"
 #include "raft/raft.h"
 #include "storage/plog_raft.h"
@@ -124,6 +125,22 @@ static int32_t own_epoch(const struct partition *p, const struct image_topic *to
     return skips && epoch < RESTORE_EPOCH_GAP ? epoch + RESTORE_EPOCH_GAP : epoch;
 }
 
+/* Returns how many epochs the log must skip because of records that it may have lost since it was last open. */
+static int32_t epochs_to_skip(const struct partition *p, const struct image_topic *topic)
+{
+    const int32_t epoch = p->replica.role.epoch;
+
+    /* A coordinator's log has no consumers, but it can lose the marker of a transaction. */
+    if (plog_end_was_lost(p->log) &&
+        (p->machine == NULL || transactions_oldest(partition_transactions(p)) >= 0)) {
+        return epoch < RESTORE_EPOCH_GAP ? RESTORE_EPOCH_GAP
+                                         : FORCED_TERM_GAP + partition_crash_epochs(p);
+    }
+    /* The count of unclean shutdowns does not raise an epoch that is already ahead of it. */
+    return p->machine == NULL && p->core->node->had_unclean_end && epoch >= RESTORE_EPOCH_GAP &&
+           epoch > own_epoch(p, topic);
+}
+
 /* The next startup may not see that the log has lost its end, so an entry keeps the new epoch. */
 static void choose_first_epoch(struct partition *p, const struct image_topic *topic)
 {
@@ -131,8 +148,10 @@ static void choose_first_epoch(struct partition *p, const struct image_topic *to
     struct plog_appended at;
 
     role->epoch = MAX(role->epoch, own_epoch(p, topic));
-    if (role->epoch < RESTORE_EPOCH_GAP && p->machine == NULL && plog_end_was_lost(p->log)) {
-        role->epoch += RESTORE_EPOCH_GAP;
+    const int32_t skipped = epochs_to_skip(p, topic);
+
+    if (skipped > 0 && role->epoch < INT32_MAX - skipped) {
+        role->epoch += skipped;
         const struct plog_internal entry = {
             .kind = INTERNAL_TERM_START, .term = role->epoch, .wall_ms = p->core->wall_ms};
 

@@ -124,7 +124,10 @@ static inline bool producer_fence_equal(struct producer_fence a, struct producer
 {
     return a.leader_epoch == b.leader_epoch && a.last_end == b.last_end;
 }
-/* True if the producer's open transaction began before a forced recovery or a restore, which may have lost its marker. */
+/* Returns how far unclean shutdowns may have raised the leader epoch of an unreplicated log, capped well below the gap of a restore. */
+int32_t partition_crash_epochs(const struct partition *p);
+/* True if the producer's open transaction began before a forced recovery, a restore or the loss of the log's end. Each of them skips
+ * leader epochs, and may have lost the transaction's marker. */
 bool partition_may_have_lost_marker(const struct partition *p, int64_t producer_id);
 /* Checks that the partition is still in the producer's transaction. Retry after NOT_LEADER_OR_FOLLOWER (a new epoch) and
  * NOT_ENOUGH_REPLICAS (a marker has arrived, or returned_disk_is_possible()).

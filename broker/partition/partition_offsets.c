@@ -2,10 +2,12 @@
  *
  * partition.h declares these functions. They run on the partition's core and change nothing.
  */
-#include "broker/partition/partition.h"
+#include "broker/core/node.h"
+#include "broker/partition/partition_internal.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/returned_disk.h"
 #include "protocol/election_type.h"
+#include "protocol/reused_offsets.h"
 #include "storage/plog_producers.h"
 
 int64_t partition_high_watermark(const struct partition *p)
@@ -39,14 +41,28 @@ struct producer_fence partition_producer_fence(const struct partition *p, int64_
     };
 }
 
+int32_t partition_crash_epochs(const struct partition *p)
+{
+    return replica_is_replicated(&p->replica)
+               ? 0
+               : MIN(p->core->node->unclean_ends, RESTORE_EPOCH_GAP / 2);
+}
+
 bool partition_may_have_lost_marker(const struct partition *p, int64_t producer_id)
 {
     const int64_t begun_at = p->replica.role.epoch < FORCED_TERM_GAP
                                  ? -1
                                  : transactions_begun_at(partition_transactions(p), producer_id);
 
-    return begun_at >= 0 &&
-           partition_epoch_at(p, begun_at) < p->replica.role.epoch - FORCED_TERM_GAP / 2;
+    if (begun_at < 0) {
+        return false;
+    }
+    const int32_t epoch = partition_epoch_at(p, begun_at);
+    const int32_t least = p->replica.role.epoch - FORCED_TERM_GAP / 2;
+
+    /* A crash loop also raises the epoch, but loses no marker. */
+    return epoch < least &&
+           (epoch < least - partition_crash_epochs(p) || epoch < partition_forced_term(p));
 }
 
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,

@@ -25,6 +25,7 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/peers/peer_history.h"
+#include "protocol/election_type.h"
 #include "protocol/reused_offsets.h"
 #include "storage/reserve.h"
 #include "storage/several_disks.h"
@@ -313,19 +314,29 @@ static enum err give_up_unknown_term(struct raft_group *g)
     return e;
 }
 
-/* True if offsets may be assigned again, and the next leader's term would not show it (protocol/reused_offsets.h). */
+/* The term before the first one that shows a loss (protocol/reused_offsets.h, partition_may_have_lost_marker()). It is below the term of
+ * a forced recovery, whose order would otherwise expire. */
+static uint32_t term_after_loss(const struct raft_group *g)
+{
+    const int64_t last = plog_bound_last(g->log).term;
+    const bool may_lack_marker = !g->damaged && g->lives == 0 && plog_end_was_lost(g->log) &&
+                                 last <= g->term && last < INT32_MAX - FORCED_TERM_GAP;
+
+    return (uint32_t)MAX(may_lack_marker ? last + FORCED_TERM_GAP / 2 : 0, RESTORE_EPOCH_GAP - 1);
+}
+
+/* True if offsets may be assigned again, and the next leader's term would not show it. */
 static bool must_skip_terms(const struct raft_group *g)
 {
     const struct peer_history *history = g->core->node->history;
 
-    return !g->config.persists_commit && g->term < RESTORE_EPOCH_GAP - 1 &&
+    return !g->config.persists_commit && g->term < term_after_loss(g) &&
            ((history != NULL && history->restored_ms != 0) || (!g->damaged && lacks_entries(g)));
 }
 
-/* Stays below the term of a forced recovery, whose order would otherwise expire. */
 static enum err skip_terms(struct raft_group *g)
 {
-    g->term = RESTORE_EPOCH_GAP - 1;
+    g->term = term_after_loss(g);
     g->vote = 0;
     return raft_group_save_hard_state(g, &g->note_ticket);
 }

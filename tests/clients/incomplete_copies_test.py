@@ -117,6 +117,7 @@ def a_copy_after_a_crash_needs_a_confirmation(node):
         run(CLI, "log", "verify", str(target), expect=7)
         run(*restore, expect=1)
         assert "no inventory" in refusal(restart, node, "data", "copy", "b")
+    assert "unclean.ends" not in Path(node.data, "data/meta.properties").read_text()
     (target / "accept-incomplete").touch()
     run(*restore)
     for _ in range(2):

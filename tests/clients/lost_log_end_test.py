@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""Leader epochs of sole replicas: a log that has lost its end skips some, and a crash loop is not taken for such a loss."""
+import os
+import re
+from pathlib import Path
+
+from ask import Client, patiently
+from batch import batch, crc32c
+from cli import rows, weir
+from cluster import Cluster, kill, on_leader
+from lost_disks_test import create_on, is_reassigning, reassign
+from node import Node, Tests, until
+from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
+
+MARKER_BYTES = 78
+TIMEOUT_MS = 600000
+
+
+def lose_last_marker(node, topic):
+    node.stop()
+    segment = max(Path(node.data).glob(f"**/topics/{topic}/*/*.log"), key=lambda path: path.stat().st_size)
+    os.truncate(segment, segment.stat().st_size - MARKER_BYTES)
+    node.start()
+
+
+def leader_epoch(node):
+    with Client(node.at) as client:
+        patiently(client.produce, "t", 0, batch())
+        return client.call("metadata", 9, topics=[{"name": "t"}])["topics"][0]["partitions"][0]["leader_epoch"]
+
+
+def no_lost_end_exposes_aborted_records(replicas_at_first):
+    """A partition that once had two replicas keeps using Raft."""
+    with Cluster() as cluster:
+        node, client = cluster.members[0], AnyNode(cluster)
+        create_on(node, [1, 2][:replicas_at_first])
+        reassign(node, [1])
+        until(lambda: not is_reassigning(node))
+        producer = Producer(client, "writer", TIMEOUT_MS)
+        for _ in range(3):
+            producer.send("t", 0, b"aborted")
+            finish(producer, False)
+            lose_last_marker(node, "t")
+            assert refused(producer.send, "t", 0, b"refused") == "INVALID_TXN_STATE"
+            finish(producer, False)
+        producer.send("t", 0, b"committed")
+        finish(producer, True)
+        assert committed(client, "t", 0) == [b"committed"]
+        for _ in range(2):
+            before = leader_epoch(node)
+            kill([node])
+            until(lambda before=before: leader_epoch(node) > before)
+
+
+def a_lost_end_commits_no_aborted_offset():
+    with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster:
+        create_on(cluster.members[0], [1])
+        producer = Producer(AnyNode(cluster), "writer", TIMEOUT_MS)
+        on_leader(cluster, lambda client: client.coordinator("exact"))
+        producer.commit_offset("exact", "t", 0, 1)
+        finish(producer, False)
+        node = cluster.members[rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"] - 1]
+        lose_last_marker(node, "__consumer_offsets")
+        assert refused(repeat, producer.commit_offset, "exact", "t", 1, 1) == "INVALID_TXN_STATE"
+        finish(producer, False)
+        producer.commit_offset("exact", "t", 1, 1)
+        finish(producer, True)
+        assert list(on_leader(cluster, lambda client: client.committed("exact"))) == [("t", 1)]
+
+
+def a_transaction_continues_after_a_crash_loop():
+    crashes = 1500
+    with Node() as node:
+        weir(node.at, "topic", "create", "t")
+        with Client(node.at) as client:
+            producer = Producer(client, "writer", TIMEOUT_MS)
+            producer.send("t", 0, b"before")
+        node.stop()
+        identity = Path(node.data, "data/meta.properties")
+        text = re.sub(rb"crc32c=.*\n", b"unclean.ends=%d\n" % crashes, identity.read_bytes())
+        identity.write_bytes(text + b"crc32c=%08x\n" % crc32c(text))
+        node.start()
+        with Client(node.at) as producer.client:
+            producer.send("t", 0, b"after")
+            finish(producer, True)
+            assert committed(producer.client, "t", 0) == [b"before", b"after"]
+        assert leader_epoch(node) == crashes
+
+
+tests = Tests()
+for count in 1, 2:
+    tests.test(no_lost_end_exposes_aborted_records, count)
+tests.test(a_lost_end_commits_no_aborted_offset)
+tests.test(a_transaction_continues_after_a_crash_loop)
+tests.end()
