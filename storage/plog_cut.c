@@ -201,6 +201,11 @@ bool plog_end_was_lost(const struct plog *l)
     return l->end_lost;
 }
 
+int32_t plog_checkpoint_epoch(const struct plog *l)
+{
+    return l->checkpoint_epoch;
+}
+
 bool plog_file_was_lost(const struct plog *l)
 {
     return l->file_lost;

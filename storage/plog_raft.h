@@ -78,6 +78,8 @@ bool plog_end_is_hidden(const struct plog *l);
 enum err plog_start_segment(struct plog *l);
 /* True if, at startup, the files ended before the durable end in the checkpoint. The log still accepts entries. */
 bool plog_end_was_lost(const struct plog *l);
+/* The last leader epoch in that checkpoint, or 0. It can be above plog_epoch() if the end was lost. */
+int32_t plog_checkpoint_epoch(const struct plog *l);
 /* True if, at startup, a segment was missing although later ones existed. The next startup will not detect it again. */
 bool plog_file_was_lost(const struct plog *l);
 

@@ -253,11 +253,12 @@ struct plog {
     struct file_cut cut;
     /* ERR_IO: one of its files failed; it takes nothing before the next start. ERR_NOSPACE: plog_is_deferred(). */
     enum err failure;
-    bool note_lost;   /* plog_note_lost() */
-    bool end_lost;    /* plog_end_was_lost() */
-    bool file_lost;   /* plog_file_was_lost() */
-    bool folder_lost; /* storage/recovery/witness.h */
-    bool blind;       /* it failed while it was opened: what it holds is not known */
+    int32_t checkpoint_epoch; /* plog_checkpoint_epoch() */
+    bool note_lost;           /* plog_note_lost() */
+    bool end_lost;            /* plog_end_was_lost() */
+    bool file_lost;           /* plog_file_was_lost() */
+    bool folder_lost;         /* storage/recovery/witness.h */
+    bool blind;               /* it failed while it was opened: what it holds is not known */
     struct list_link
         stranded_link;         /* store.stranded: only the journal surely has its last entries */
     uint64_t stranded_from;    /* the first journal generation with such an entry */

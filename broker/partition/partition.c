@@ -147,6 +147,9 @@ static void choose_first_epoch(struct partition *p, const struct image_topic *to
     struct replica_role *role = &p->replica.role;
     struct plog_appended at;
 
+    if (plog_end_was_lost(p->log)) { /* consumers have seen the epochs of the lost records */
+        role->epoch = MAX(role->epoch, plog_checkpoint_epoch(p->log));
+    }
     role->epoch = MAX(role->epoch, own_epoch(p, topic));
     const int32_t skipped = epochs_to_skip(p, topic);
 

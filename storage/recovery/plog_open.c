@@ -536,6 +536,9 @@ static enum err open_steps(struct opening *o)
     TRY(raft_recover_note(l, &o->checkpoint, o->entries));
     const struct checkpoint *c = &o->checkpoint;
     int64_t durable_end = o->believed && c->segment_count > 0 ? c->next_offset + c->delta : 0;
+
+    l->checkpoint_epoch =
+        o->believed && c->epoch_count > 0 ? c->epochs[c->epoch_count - 1].epoch : 0;
     if (opening_name_count(o) == 0) {
         l->end_lost = durable_end > 0;
         return open_empty(o);

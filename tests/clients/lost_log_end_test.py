@@ -52,6 +52,22 @@ def no_lost_end_exposes_aborted_records(replicas_at_first):
             until(lambda before=before: leader_epoch(node) > before)
 
 
+def a_lost_epoch_is_not_used_again():
+    with Node() as node:
+        weir(node.at, "topic", "create", "t")
+        leader_epoch(node)
+        node.stop()
+        [segment] = Path(node.data).glob("data/topics/t/*/*.log")
+        size = segment.stat().st_size
+        node.start()
+        for _ in range(3):
+            before = leader_epoch(node)
+            node.stop()
+            os.truncate(segment, size)
+            node.start()
+            assert leader_epoch(node) > before
+
+
 def a_lost_end_commits_no_aborted_offset():
     with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster:
         create_on(cluster.members[0], [1])
@@ -92,4 +108,5 @@ for count in 1, 2:
     tests.test(no_lost_end_exposes_aborted_records, count)
 tests.test(a_lost_end_commits_no_aborted_offset)
 tests.test(a_transaction_continues_after_a_crash_loop)
+tests.test(a_lost_epoch_is_not_used_again)
 tests.end()

@@ -271,6 +271,12 @@ bool plog_end_was_lost(const struct plog *l)
     return false;
 }
 
+int32_t plog_checkpoint_epoch(const struct plog *l)
+{
+    (void)l;
+    return 0;
+}
+
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
                               struct plog_appended *out)
 {
