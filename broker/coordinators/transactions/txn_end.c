@@ -18,7 +18,7 @@
  *          for the producer. Weir responds to the first such commit with the retriable CONCURRENT_TRANSACTIONS, and the client then
  *          sends the batch first.
  * EMPTY    A version 2 client may abort with no open transaction, because it cannot know whether its first request arrived.
- * SPLIT    A new metadata disk recovers a node's sole replicas, although nobody has accepted a loss of their records. A commit marker
+ * SPLIT    A new metadata disk recovers a node's sole replicas, without the operator accepting a loss of their records. A commit marker
  *          then needs the position of the last abort, or it becomes an abort there (RECOVERY in broker/partition/marker.h). If that
  *          position is unknown, the commit is refused with UNKNOWN_PRODUCER_ID. Clients then abort and get a new epoch (KIP-360).
  */
