@@ -509,6 +509,9 @@ void stores_drain(struct store *const *stores, int count)
 static enum err close_cleanly(struct store *s)
 {
     commit_start(s);
+    if (s->flush_err == ERR_NOSPACE) { /* there may be space by now, so the final flush retries */
+        s->flush_err = OK;
+    }
     TRY(store_refusal(s));
     if (s->deferred.keeps_journals) {
         return fail(ERR_NOSPACE, "the disk is still too full to replay the journal; it is kept");

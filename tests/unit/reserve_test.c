@@ -143,3 +143,18 @@ TEST(nothing_is_kept_back_after_a_clean_stop)
     CHECK(!work_has_file(h, "/reserve-"));
     work_end(h, sim);
 }
+
+TEST(a_shutdown_retries_a_flush_that_found_no_space)
+{
+    for (int cores = 1; cores <= 2; cores++) {
+        struct sim *sim;
+        struct storage_host *h = host_new(&sim, 1, cores);
+
+        takes(h, RECORDS);
+        store_flush_failed(h->logs[RECORDS].log->store, ERR_NOSPACE, "segment file");
+        CHECK_OK(storage_stop(h));
+        CHECK_OK(storage_start(h, cores));
+        storage_check(h);
+        work_end(h, sim);
+    }
+}
