@@ -21,8 +21,31 @@
 #include "broker/image/sqs_catalog.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/quota.h"
+#include "protocol/election_type.h"
 
 enum { EMPTY_MEANS_ALL_BEFORE = 1, LISTENER_NOT_FOUND_FROM = 6, IDS_FROM = 12 };
+
+/* The request's handler_state. */
+struct metadata_state {
+    const struct broker_states *brokers;
+    bool may_be_librdkafka;
+};
+
+/* Bindings and applications rename librdkafka, so only the known other clients are excluded. */
+static bool may_be_librdkafka(struct bytes software)
+{
+    return software.len > 0 && !bytes_starts_with(software, BYTES("apache-kafka-java ")) &&
+           !bytes_starts_with(software, BYTES("weir "));
+}
+
+/* librdkafka checks for a truncation (KIP-320) only if the epoch rises while the partition has a leader. Unlike in Kafka, a leader can
+ * appear without a new epoch. So a partition that may have reused offsets shows that client no epoch until it has a leader. */
+static bool hides_epoch(const struct metadata_state *state,
+                        const struct metadata_response_partition *p)
+{
+    return state->may_be_librdkafka && p->leader_id < 0 &&
+           (p->replica_nodes.len == 1 || p->leader_epoch >= FORCED_TERM_GAP);
+}
 
 static void fill_brokers(struct request *rq, struct metadata_response *out)
 {
@@ -47,10 +70,10 @@ static void fill_brokers(struct request *rq, struct metadata_response *out)
 static void fill_partitions(struct request *rq, const struct image_topic *topic,
                             struct metadata_response_topic *out)
 {
-    const struct broker_states *states = rq->handler_state;
+    const struct metadata_state *state = rq->handler_state;
 
     for (int32_t i = 0; i < out->partitions.len; i++) {
-        struct replicas_view replicas = replicas_view(states, rq->arena, topic, i);
+        struct replicas_view replicas = replicas_view(state->brokers, rq->arena, topic, i);
         struct metadata_response_partition *to = &out->partitions.at[i];
         struct leader leader = leader_view(rq->core, rq->image, topic, i);
         to->partition_index = i;
@@ -62,6 +85,9 @@ static void fill_partitions(struct request *rq, const struct image_topic *topic,
         to->error_code = leader_error(rq, leader.broker);
         if (to->error_code != KAFKA_NONE) {
             to->leader_id = -1;
+        }
+        if (hides_epoch(state, to)) {
+            to->leader_epoch = -1;
         }
         if (to->error_code == KAFKA_LISTENER_NOT_FOUND && rq->version < LISTENER_NOT_FOUND_FROM) {
             to->error_code = KAFKA_LEADER_NOT_AVAILABLE;
@@ -225,7 +251,9 @@ static int32_t wait_ms(const struct request *rq, const struct metadata_response_
     for (int32_t i = 0; i < topic->partitions.len; i++) {
         const struct metadata_response_partition *p = &topic->partitions.at[i];
 
-        if (p->leader_epoch < 0) { /* this node has never heard of a leader */
+        /* This node has never heard of a leader. */
+        if (p->leader_epoch < 0 &&
+            leader_of(access_checked_topic_id(rq->image, topic->topic_id), i).epoch < 0) {
             ms = MAX(ms, patience.new_ms);
         } else if (patience.successor_ms > ms &&
                    leader_needs_successor(rq->core, p->leader_id, p->replica_nodes.len)) {
@@ -235,11 +263,13 @@ static int32_t wait_ms(const struct request *rq, const struct metadata_response_
     return ms;
 }
 
-static void fill_leaders_again(struct request *rq, void *response)
+static void fill_leaders_again(struct request *rq, void *context)
 {
-    const struct metadata_response *out = response;
+    const struct metadata_response *out = rq->out;
+    struct metadata_state *state = context;
 
-    rq->handler_state = broker_states_of(rq);
+    rq->handler_state = state; /* await_leaders() has replaced it */
+    state->brokers = broker_states_of(rq);
     for (int32_t i = 0; i < out->topics.len; i++) {
         struct metadata_response_topic *topic = &out->topics.at[i];
 
@@ -253,7 +283,7 @@ static void await_missing(struct request *rq, struct metadata_response *out)
 {
     struct patience patience = {await_leaders_ms_left(rq->core),
                                 await_successors_ms_left(rq->core)};
-    struct leaders_wanted wanted = {.then = fill_leaders_again, .context = out};
+    struct leaders_wanted wanted = {.then = fill_leaders_again, .context = rq->handler_state};
     struct bytes *names = patience.new_ms + patience.successor_ms == 0 || out->topics.len <= 0
                               ? NULL
                               : ARENA_ARRAY(rq->arena, struct bytes, out->topics.len);
@@ -282,8 +312,14 @@ void handle_metadata(struct request *rq, const struct metadata_request *in,
         refuse_all(rq, in, out);
         return;
     }
+    struct metadata_state *state = ARENA_NEW(rq->arena, struct metadata_state);
+
+    if (state == NULL) {
+        return;
+    }
+    *state = (struct metadata_state){broker_states_of(rq), may_be_librdkafka(rq->client_software)};
+    rq->handler_state = state;
     fill_brokers(rq, out);
-    rq->handler_state = broker_states_of(rq);
     if (in->include_cluster_authorized_operations) {
         out->cluster_authorized_operations = access_cluster_operations(rq);
     }

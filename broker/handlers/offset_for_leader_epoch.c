@@ -1,7 +1,8 @@
 /* broker/handlers/offset_for_leader_epoch.c: OffsetForLeaderEpoch (KIP-101, KIP-320): where an epoch ended, so
  * that a client whose records were cut off learns from where on.
  *
- * The newest epoch ends at the log's end, an epoch nobody heard of at -1.
+ * The newest epoch ends at the log's end. A later epoch ends at -1, which makes a consumer reset its position. So the leader first
+ * confirms that it has not been replaced.
  */
 #include "schema/offset_for_leader_epoch.h"
 #include "broker/handlers/handler.h"
@@ -18,7 +19,16 @@ struct asking {
     enum kafka_error error;
     int32_t epoch;
     int64_t end_offset;
+    struct replica_confirmation confirmation;
 };
+
+static void confirmed(struct replica_confirmation *c, bool leads)
+{
+    struct asking *a = CONTAINER_OF(c, struct asking, confirmation);
+
+    a->error = leads ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
+    partition_op_finish(&a->op);
+}
 
 static void epoch_at_owner(struct partition_op *op, struct partition *p)
 {
@@ -34,6 +44,12 @@ static void epoch_at_owner(struct partition_op *op, struct partition *p)
     }
     if (a->error == KAFKA_NONE && a->marks_start && a->end_offset == partition_log_start(p)) {
         a->epoch = -1;
+    }
+    if (a->error == KAFKA_NONE && a->in->leader_epoch > p->replica.role.epoch &&
+        replica_is_replicated(&p->replica)) {
+        a->confirmation.done = confirmed;
+        replica_confirm(&p->replica, &a->confirmation);
+        return;
     }
     partition_op_finish(op);
 }

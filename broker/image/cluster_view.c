@@ -225,8 +225,7 @@ static void hint_add(struct leader_hints *hints, const struct request *rq, int32
     if (hints->at == NULL) {
         hints->at = ARENA_ARRAY(rq->arena, struct broker_view, image_broker_count(rq->image));
     }
-    if (hints->at != NULL && b != NULL && !b->fenced &&
-        broker_view(rq, b, &hints->at[hints->count])) {
+    if (hints->at != NULL && broker_view(rq, b, &hints->at[hints->count])) {
         hints->count++;
     }
 }
@@ -237,8 +236,8 @@ struct leader leader_hint(struct leader_hints *hints, const struct request *rq,
     struct leader l = leader_of(topic, partition);
 
     /* The defaults omit the tag. For a Fetch hint without a leader, librdkafka takes partition, leader and epoch from
-     * uninitialized memory, and can crash or stop fetching. */
-    if (l.broker < 0) {
+     * uninitialized memory, and can crash or stop fetching. If it cannot reach the leader, it skips that epoch's truncation check. */
+    if (leader_error(rq, l.broker) != KAFKA_NONE) {
         return (struct leader){-1, -1};
     }
     hint_add(hints, rq, l.broker);

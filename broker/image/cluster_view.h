@@ -49,6 +49,6 @@ struct leader_hints {
     struct broker_view *at;
     int32_t count;
 };
-/* Returns the partition's leader, and adds that broker to `hints`. */
+/* Returns the partition's leader, and adds that broker to `hints`. Returns {-1, -1} if the client cannot reach a leader. */
 struct leader leader_hint(struct leader_hints *hints, const struct request *rq,
                           const struct image_topic *topic, int32_t partition);
