@@ -6,6 +6,7 @@
  */
 #include "broker/partition/partition_internal.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/module.h"
 #include "broker/core/node.h"
@@ -162,6 +163,17 @@ static void choose_first_epoch(struct partition *p, const struct image_topic *to
     }
 }
 
+/* Any other replica copies the lost records from its leader. */
+static void report_lost_end(const struct partition *p, const struct image_topic *topic)
+{
+    if (plog_end_was_lost(p->log) && topic->partitions[p->key.partition].replica_count == 1) {
+        p->core->stats.replica_ends_lost++;
+        log_error("the only replica has lost its newest records; check the disk",
+                  "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(topic->name),
+                  p->key.partition, plog_end(p->log));
+    }
+}
+
 static bool throttle(void *context, struct replica_throttle *r)
 {
     return throttle_submit(context, r);
@@ -278,6 +290,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
         choose_first_epoch(p, topic);
         returned_disk_note_epoch(p);
     }
+    report_lost_end(p, topic);
     p->replica.acks = acks_of(p, topic);
     p->append_time_ms = plog_max_timestamp(p->log);
     map_add(&c->partitions.by_key, hash_of(&p->key.topic_id, partition), &p->link);

@@ -148,6 +148,13 @@ groups:
           summary: "Replicas on {{ $labels.instance }} with corruption that is not repaired: {{ $value }}."
           runbook_url: docs/monitoring.md#weircorruptdata
 
+      - alert: WeirLogEndLost
+        expr: weir_replica_ends_lost_total > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions on {{ $labels.instance }} whose only replica has lost its newest records: {{ $value }}."
+          runbook_url: docs/monitoring.md#weirlogendlost
+
   - name: weir-consumers
     rules:
       - alert: WeirConsumerLag

@@ -280,6 +280,21 @@ tests:
               summary: "Replicas on n1 with corruption that is not repaired: 1."
               runbook_url: docs/monitoring.md#weircorruptdata
 
+  # The counter is already set at the node's first scrape.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_replica_ends_lost_total{job="a", instance="n1"}', values: _x10 2x20}
+      - {series: 'weir_replica_ends_lost_total{job="b", instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirLogEndLost, eval_time: 8m, exp_alerts: []}
+      - alertname: WeirLogEndLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "Partitions on n1 whose only replica has lost its newest records: 2."
+              runbook_url: docs/monitoring.md#weirlogendlost
+
   # A steady lag of a minute is quiet.
   - interval: 1m
     input_series:

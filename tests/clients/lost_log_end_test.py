@@ -9,7 +9,8 @@ from batch import batch, crc32c
 from cli import rows, weir
 from cluster import Cluster, kill, on_leader
 from lost_disks_test import create_on, is_reassigning, reassign
-from node import Node, Tests, until
+from metrics import numbers
+from node import Node, Tests, free_port, until
 from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
 
 MARKER_BYTES = 78
@@ -68,6 +69,23 @@ def a_lost_epoch_is_not_used_again():
             assert leader_epoch(node) > before
 
 
+def a_lost_end_is_reported_until_the_next_startup():
+    port = free_port()
+    with Node(f"weir.metrics.listener=127.0.0.1:{port}") as node:
+        node.metrics_port = port
+        weir(node.at, "topic", "create", "t")
+        with Client(node.at) as client:
+            producer = Producer(client, "writer", TIMEOUT_MS)
+            producer.send("t", 0, b"value")
+            finish(producer, True)
+        lose_last_marker(node, "t")
+        assert numbers(node)["weir_replica_ends_lost_total", ""] == 1
+        assert 'newest records; check the disk" topic=t partition=0 end_offset=1' in node.log_of_this_start()
+        node.stop()
+        node.start()
+        assert numbers(node)["weir_replica_ends_lost_total", ""] == 0
+
+
 def a_lost_end_commits_no_aborted_offset():
     with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster:
         create_on(cluster.members[0], [1])
@@ -109,4 +127,5 @@ for count in 1, 2:
 tests.test(a_lost_end_commits_no_aborted_offset)
 tests.test(a_transaction_continues_after_a_crash_loop)
 tests.test(a_lost_epoch_is_not_used_again)
+tests.test(a_lost_end_is_reported_until_the_next_startup)
 tests.end()
