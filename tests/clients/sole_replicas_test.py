@@ -268,6 +268,14 @@ def a_new_metadata_disk_splits_no_commit_after_a_wide_abort():
         finish(producer, False)
         producer.send("t", 0, b"refused")
         assert refused(repeat, producer.end, True) == "UNKNOWN_PRODUCER_ID"
+        cluster.members[2].stop()
+        reassign(node, [1, 3])
+        until(lambda: is_reassigning(node))
+        assert refused(repeat, producer.end, True) == "UNKNOWN_PRODUCER_ID", "a replica that is still joining is no second copy"
+        reassign(node, None)
+        cluster.members[2].start()
+        until(lambda: not is_reassigning(node))
+        await_health(cluster)
         finish(producer, False)
         producer = Producer(client, "writer", 600000)
         for topic in "t", "copied":
