@@ -214,8 +214,11 @@ static enum err ask(struct consumer *c)
                    : retry(c, refused(c));
     }
     if (next_leader(c, -1) < 0) {
-        return lacks_leader(c) ? retry(c, fail(ERR_CLOSED, "no partition has a leader"))
-                               : ERR_NOT_FOUND;
+        return lacks_leader(c)
+                   ? retry(c, fail(ERR_CLOSED,
+                                   "no partition of %.*s has a leader; --timeout waits longer",
+                                   BYTES_ARG(c->options.topic)))
+                   : ERR_NOT_FOUND;
     }
     c->leader = next_leader(c, c->leader);
     if (c->leader < 0) {

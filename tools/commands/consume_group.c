@@ -103,6 +103,20 @@ int consume_group_join(struct consume *k)
     return CLI_OK;
 }
 
+int consume_group_reload(struct consume *k, const struct consume_source *s)
+{
+    struct offset_fetch_response_topics offsets = {0};
+    const enum err e = group_session_offsets(k->session, &k->scratch, &offsets);
+
+    if (e != OK) {
+        return env_linux_stop_asked() ? CLI_INTERRUPTED : fail_group(k, e);
+    }
+    for (int32_t i = 0; i < s->count; i++) {
+        s->committed[i] = committed_of(&offsets, s->topic, s->partitions[i].index);
+    }
+    return CLI_OK;
+}
+
 /* ---- committing ---- */
 
 /* Builds the commit request's topics from the positions that changed since the last commit. */

@@ -97,8 +97,9 @@ int consume_count_records(struct consume *k, const struct consume_source *s,
 
 /* Sets the leader and both epochs of a partition that has no position yet. */
 void consume_set_leader(struct consumer_partition *p, const struct metadata_response_topic *topic);
-/* Starts reading each waiting partition whose last known leader responds. It does not retry. */
-int consume_start_waiting(struct consume *k, struct consume_source *s);
+/* Starts reading each waiting partition whose last known leader responds. It does not retry. After a wait it fetches the
+ * group's offsets again, because a forced recovery may have moved them back. */
+int consume_start_waiting(struct consume *k, struct consume_source *s, bool has_waited);
 /* Called every second. Retries the waiting partitions with their current leaders, and warns once if some keep waiting. */
 int consume_retry_waiting(struct consume *k);
 /* Called when all other partitions have been read. Waits a few seconds for the waiting partitions to get leaders. Sets *found if one
@@ -118,6 +119,8 @@ bool consume_filter_matches(struct consume *k, const struct consumed *record,
 
 /* Replaces all sources by the partitions that the group assigns. */
 int consume_group_join(struct consume *k);
+/* Fetches s->committed again. */
+int consume_group_reload(struct consume *k, const struct consume_source *s);
 /* Commits and sends a heartbeat. Rejoins the group if it is rebalancing, or if `check_topics` is true and the topics have changed.
  * Sets *rejoined in both cases. */
 int consume_group_maintain(struct consume *k, bool check_topics, bool *rejoined);

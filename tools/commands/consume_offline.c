@@ -40,7 +40,7 @@ static bool lacks_leader(enum kafka_error e)
            kafka_error_info(e)->retriable;
 }
 
-int consume_start_waiting(struct consume *k, struct consume_source *s)
+int consume_start_waiting(struct consume *k, struct consume_source *s, bool has_waited)
 {
     struct cluster_offset *q = queries_of(k, s);
     int32_t *places = ARENA_ARRAY(&k->scratch, int32_t, s->waiting_count); /* indexes into `s` */
@@ -68,9 +68,11 @@ int consume_start_waiting(struct consume *k, struct consume_source *s)
     if (ready.count == 0) {
         return CLI_OK;
     }
+    CLI_TRY(has_waited && k->session != NULL ? consume_group_reload(k, &ready) : CLI_OK);
     CLI_TRY(consume_choose_offsets(k, &ready));
     for (int32_t i = 0; i < ready.count; i++) {
         s->partitions[places[i]] = ready.partitions[i];
+        s->committed[places[i]] = ready.committed[i];
         s->waits[places[i]] = false;
     }
     s->waiting_count -= ready.count;
@@ -90,7 +92,7 @@ static int retry_source(struct consume *k, struct consume_source *s)
             consume_set_leader(&s->partitions[i], &m.topics.at[0]);
         }
     }
-    return consume_start_waiting(k, s);
+    return consume_start_waiting(k, s, true);
 }
 
 static void report_waiting(struct consume *k, const struct consume_source *s)

@@ -294,7 +294,7 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
     }
     *(k->sources == NULL ? &k->sources : &k->last_source->next) = s;
     k->last_source = s;
-    return consume_start_waiting(k, s);
+    return consume_start_waiting(k, s, false);
 }
 
 void consume_finish_source(struct consume_source *s)
