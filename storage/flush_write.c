@@ -25,7 +25,7 @@ static enum err remove_all(struct env *env, const char *dir)
     struct buf names;
 
     buf_init(&names, CHECKPOINT_BYTES_MAX);
-    enum err e = segment_list(env, dir, &names);
+    enum err e = segment_list(env, dir, &names, NULL);
     for (size_t at = 0; e == OK && at < names.len; at += sizeof(struct segment_name)) {
         e = segment_remove(env, dir, (const struct segment_name *)(const void *)(names.at + at));
     }

@@ -201,9 +201,9 @@ bool plog_end_was_lost(const struct plog *l)
     return l->end_lost;
 }
 
-int32_t plog_checkpoint_epoch(const struct plog *l)
+int32_t plog_lost_epoch(const struct plog *l)
 {
-    return l->checkpoint_epoch;
+    return l->ends_at_loss ? MAX(l->lost_epoch, 0) : -1;
 }
 
 bool plog_file_was_lost(const struct plog *l)

@@ -76,10 +76,11 @@ bool plog_end_is_hidden(const struct plog *l);
 /* Makes the next entry begin a new segment, so that moving the log start there frees all older files. If corruption hides the end of the
  * log (plog_end_is_hidden()), discards that end. Returns the errors of plog_append(). */
 enum err plog_start_segment(struct plog *l);
-/* True if, at startup, the files ended before the durable end in the checkpoint. The log still accepts entries. */
+/* True if, at startup, the files ended before the durable end in the checkpoint. The log still accepts entries. For a log of records or
+ * a replicated coordinator, later startups report the loss again until an entry is appended. */
 bool plog_end_was_lost(const struct plog *l);
-/* The last leader epoch in that checkpoint, or 0. It can be above plog_epoch() if the end was lost. */
-int32_t plog_checkpoint_epoch(const struct plog *l);
+/* The last leader epoch in that checkpoint, or -1 if no end was lost. Later startups report it until a record is appended. */
+int32_t plog_lost_epoch(const struct plog *l);
 /* True if, at startup, a segment was missing although later ones existed. The next startup will not detect it again. */
 bool plog_file_was_lost(const struct plog *l);
 

@@ -253,12 +253,12 @@ struct plog {
     struct file_cut cut;
     /* ERR_IO: one of its files failed; it takes nothing before the next start. ERR_NOSPACE: plog_is_deferred(). */
     enum err failure;
-    int32_t checkpoint_epoch; /* plog_checkpoint_epoch() */
-    bool note_lost;           /* plog_note_lost() */
-    bool end_lost;            /* plog_end_was_lost() */
-    bool file_lost;           /* plog_file_was_lost() */
-    bool folder_lost;         /* storage/recovery/witness.h */
-    bool blind;               /* it failed while it was opened: what it holds is not known */
+    int32_t lost_epoch;          /* plog_lost_epoch(), if ends_at_loss */
+    bool note_lost;              /* plog_note_lost() */
+    bool end_lost, ends_at_loss; /* plog_end_was_lost(); plog_lost_epoch() */
+    bool file_lost;              /* plog_file_was_lost() */
+    bool folder_lost;            /* storage/recovery/witness.h */
+    bool blind;                  /* it failed while it was opened: what it holds is not known */
     struct list_link
         stranded_link;         /* store.stranded: only the journal surely has its last entries */
     uint64_t stranded_from;    /* the first journal generation with such an entry */
@@ -752,8 +752,8 @@ struct redo_floor {
 enum err plog_redo(struct plog *l, struct recovered_log *entries, const char *dir,
                    struct redo_floor *floor);
 /* B. struct segment_name of every segment file, rising. Files whose place another one took are removed. ERR_NOT_FOUND: no
- * directory. */
-enum err segment_list(struct env *env, const char *dir, struct buf *names);
+ * directory. Sets *has_lost_end, which may be NULL, if it meets LOST_END_FILE. */
+enum err segment_list(struct env *env, const char *dir, struct buf *names, bool *has_lost_end);
 /* B. With its index; OK also if it is not there. */
 enum err segment_remove(struct env *env, const char *dir, const struct segment_name *name);
 /* B. Its end is cut off: what follows there will be something else, perhaps as long. */

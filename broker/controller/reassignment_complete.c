@@ -20,6 +20,10 @@ static void take(struct metadata *m, const struct reassignment_complete *r,
         return;
     }
     row->newest_epoch = topic->partitions[row->partition].epoch;
+    if (row->epoch == REASSIGNED_END_LOST) {
+        takeover_recover_lost_end(m, topic, row->partition, &row->takeover);
+        return;
+    }
     if (row->takeover.replica_id == TAKEOVER_UNKNOWN) {
         takeover_confirm(m, topic, row->partition, row->takeover.term);
         return;

@@ -24,6 +24,8 @@ struct reassignment_complete_row {
 enum { REASSIGNED_LOST = -2 };
 /* The epoch of a row that only queries the latest epoch. */
 enum { REASSIGNED_QUERY = -1 };
+/* The epoch of a row whose `takeover` is for takeover_recover_lost_end(). It needs feature level 8. */
+enum { REASSIGNED_END_LOST = -3 };
 
 /* The rows that one node has reported. The struct must stay valid until change.done() is called. */
 struct reassignment_complete {

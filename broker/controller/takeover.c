@@ -124,3 +124,16 @@ bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t
     }
     return true;
 }
+
+void takeover_recover_lost_end(struct metadata *m, const struct image_topic *topic,
+                               int32_t partition, const struct takeover_request *r)
+{
+    const struct image_partition *p = &topic->partitions[partition];
+
+    if (p->replica_count == 1 && takeover_is_assigned(p, r->replica_id) &&
+        p->takeover.forced_term <= r->log_term) {
+        /* It fails only if the epochs are used up. */
+        (void)takeover_force(m, topic, partition, (struct takeover_survivor){0},
+                             (uint32_t)MAX(r->term, r->log_term));
+    }
+}

@@ -6,7 +6,6 @@
  */
 #include "broker/partition/partition_internal.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/module.h"
 #include "broker/core/node.h"
@@ -16,6 +15,7 @@
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/leader_updates.h"
+#include "broker/partition/lost_end.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
@@ -142,14 +142,14 @@ static int32_t epochs_to_skip(const struct partition *p, const struct image_topi
            epoch > own_epoch(p, topic);
 }
 
-/* The next startup may not see that the log has lost its end, so an entry keeps the new epoch. */
+/* An entry keeps the new epoch for later startups. */
 static void choose_first_epoch(struct partition *p, const struct image_topic *topic)
 {
     struct replica_role *role = &p->replica.role;
     struct plog_appended at;
 
     if (plog_end_was_lost(p->log)) { /* consumers have seen the epochs of the lost records */
-        role->epoch = MAX(role->epoch, plog_checkpoint_epoch(p->log));
+        role->epoch = MAX(role->epoch, plog_lost_epoch(p->log));
     }
     role->epoch = MAX(role->epoch, own_epoch(p, topic));
     const int32_t skipped = epochs_to_skip(p, topic);
@@ -160,17 +160,6 @@ static void choose_first_epoch(struct partition *p, const struct image_topic *to
             .kind = INTERNAL_TERM_START, .term = role->epoch, .wall_ms = p->core->wall_ms};
 
         (void)plog_append_internal(p->log, &entry, &at); /* or the first record keeps it */
-    }
-}
-
-/* Any other replica copies the lost records from its leader. */
-static void report_lost_end(const struct partition *p, const struct image_topic *topic)
-{
-    if (plog_end_was_lost(p->log) && topic->partitions[p->key.partition].replica_count == 1) {
-        p->core->stats.replica_ends_lost++;
-        log_error("the only replica has lost its newest records; check the disk",
-                  "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(topic->name),
-                  p->key.partition, plog_end(p->log));
     }
 }
 
@@ -290,7 +279,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
         choose_first_epoch(p, topic);
         returned_disk_note_epoch(p);
     }
-    report_lost_end(p, topic);
+    lost_end_check(p, topic);
     p->replica.acks = acks_of(p, topic);
     p->append_time_ms = plog_max_timestamp(p->log);
     map_add(&c->partitions.by_key, hash_of(&p->key.topic_id, partition), &p->link);
@@ -323,6 +312,7 @@ void partition_update(struct partition *p, const struct image_topic *topic)
         partition_set_own_epoch(p, topic, epoch);
         returned_disk_note_epoch(p);
     }
+    lost_end_follow(p, &topic->partitions[p->key.partition]);
     partition_notify_configured(p);
     observers_settings_changed(p);
     if (p->behind !=

@@ -27,6 +27,12 @@ struct traffic {
     uint64_t produced_bytes, produced_records, fetched_bytes, fetched_records;
 };
 
+/* Why a leader neither accepts nor serves records. */
+enum partition_hold {
+    HOLD_FOR_STORE = 1, /* the object store may have later offsets: broker/tiering/write_gate.c */
+    HOLD_FOR_LOST_END = 2, /* broker/partition/lost_end.h */
+};
+
 struct partition {
     struct core *core;
     struct map_link link; /* core->partitions.by_key */
@@ -59,7 +65,8 @@ struct partition {
     struct list markers_waiting; /* struct marker */
     struct list remote_waits;    /* struct remote_wait: for the remote log to become known */
     int64_t known_log_start;     /* broker/partition/remote_log.h: when it was last known */
-    bool holds_writes; /* the object store may have later offsets: broker/tiering/write_gate.c */
+    uint32_t holds_writes;       /* a mask of enum partition_hold */
+    int32_t lost_epoch;          /* HOLD_FOR_LOST_END ends with a forced recovery in a later term */
     int64_t shown_high_watermark; /* the highest that a fetch has seen */
     struct list_link retention_link, producers_link, compaction_link,
         in_sync_link; /* broker/partition/maintenance.h */
@@ -91,6 +98,16 @@ struct partition {
     bool deleted;      /* gone from the image and the map; freed when the last op has left */
     int ops;           /* visits under way, reads not given back */
 };
+
+static inline void partition_hold(struct partition *p, enum partition_hold hold, bool is_on)
+{
+    p->holds_writes = is_on ? p->holds_writes | hold : p->holds_writes & ~(uint32_t)hold;
+}
+
+static inline bool partition_holds_lost_end(const struct partition *p)
+{
+    return (p->holds_writes & HOLD_FOR_LOST_END) != 0;
+}
 
 /* All of an owner core's partitions follow the image: new ones appear, removed ones go (their waiters are
  * answered UNKNOWN_TOPIC_OR_PARTITION), settings and epochs change. Called when a core receives an image; costs

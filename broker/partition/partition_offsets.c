@@ -102,7 +102,7 @@ enum kafka_error partition_check_reader(const struct partition *p, int32_t curre
 
 enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch)
 {
-    return plog_is_known(p->log) && !p->replica.role.serving
+    return plog_is_known(p->log) && (!p->replica.role.serving || partition_holds_lost_end(p))
                ? KAFKA_NOT_LEADER_OR_FOLLOWER
                : partition_check_reader(p, current_leader_epoch);
 }

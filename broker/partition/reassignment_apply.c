@@ -118,7 +118,13 @@ static int32_t collect(struct reassigning *r, struct reassignment_complete_row *
         bool reports = is_done(p) || p->replica.wants_new_id;
         bool needs_epoch = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
 
-        if ((reports || needs_epoch) && count < ROWS_MAX) {
+        if (partition_holds_lost_end(p) && p->replica.role.serving && count < ROWS_MAX) {
+            rows[count++] = (struct reassignment_complete_row){
+                .topic = p->key.topic_id,
+                .partition = p->key.partition,
+                .epoch = REASSIGNED_END_LOST,
+                .takeover = {p->replica.id, p->replica.role.epoch, p->lost_epoch}};
+        } else if ((reports || needs_epoch) && count < ROWS_MAX) {
             rows[count++] = (struct reassignment_complete_row){.topic = p->key.topic_id,
                                                                .partition = p->key.partition,
                                                                .epoch = reports ? p->image_epoch
@@ -147,7 +153,9 @@ static struct bytes request_of(struct reassigning *r)
 
             topic->partitions.at[0].partition_index = row->partition;
             topic->partitions.at[0].partition_epoch = row->lost ? REASSIGNED_LOST : row->epoch;
-            topic->partitions.at[0].leader_epoch = row->lost ? row->epoch : 0;
+            topic->partitions.at[0].leader_epoch = row->lost ? row->epoch : row->takeover.term;
+            topic->partitions.at[0].weir_takeover_replica = (int64_t)row->takeover.replica_id;
+            topic->partitions.at[0].weir_log_term = row->takeover.log_term;
         }
     }
     return controller_frame(&r->arena, API_ALTER_PARTITION, &in);
@@ -465,7 +473,7 @@ void reassignment_apply_continue(struct partition *p)
 void reassignment_apply_role_changed(struct partition *p)
 {
     takeover_watch_role_changed(p);
-    if (p->replica.wants_new_id) {
+    if (p->replica.wants_new_id || partition_holds_lost_end(p)) {
         (void)report_soon(p->core);
     }
     p->epoch_state = EPOCH_UNKNOWN;
@@ -500,6 +508,9 @@ void reassignment_apply_follow(struct partition *p, const struct image_partition
     copy_space_watch(p->core);
     takeover_watch_follow(p, now);
     leadership_follow(p, now);
+    if (partition_holds_lost_end(p)) {
+        (void)report_soon(p->core);
+    }
     if (p->image_epoch != now->epoch) {
         forget_confirmation(p);
         p->lead_offered = false;

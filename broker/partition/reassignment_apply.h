@@ -3,6 +3,7 @@
  * The metadata lists the replicas to add and to remove (broker/image/image.h). The leader checks with the controller that its image is
  * recent enough, changes the Raft membership (broker/replica/replica.h), and reports completion. The controller then makes the new
  * assignment final. A replica that has lost its Raft term and vote reports that in the same request, and is replaced.
+ * The request also asks for the recoveries of broker/partition/lost_end.h.
  *
  * Everything runs on the partition's core.
  */

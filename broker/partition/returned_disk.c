@@ -54,13 +54,25 @@ static struct image_takeover sole_takeover(const struct partition *p)
                : (struct image_takeover){0};
 }
 
+/* A log that has lost the entries of this epoch has skipped at most one gap after it. */
+static bool was_lost_here(const struct partition *p, int32_t epoch)
+{
+    const int64_t limit =
+        (int64_t)epoch + FORCED_TERM_GAP + FORCED_TERM_GAP / 4 + partition_crash_epochs(p);
+    int32_t next;
+    int64_t end;
+
+    return plog_epoch_end(p->log, (int32_t)MIN(limit, (int64_t)INT32_MAX), &next, &end) &&
+           next > epoch;
+}
+
 bool returned_disk_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
                              int64_t *end_offset)
 {
     if (!plog_epoch_end(p->log, epoch, found_epoch, end_offset)) {
         return false;
     }
-    if ((int64_t)epoch - *found_epoch >= FORCED_TERM_GAP) {
+    if ((int64_t)epoch - *found_epoch >= FORCED_TERM_GAP && !was_lost_here(p, epoch)) {
         const struct image_takeover t = sole_takeover(p);
 
         if (t.first_forced_term > 0 && epoch >= t.first_forced_term && epoch < t.forced_term) {

@@ -318,7 +318,7 @@ static enum err give_up_unknown_term(struct raft_group *g)
  * a forced recovery, whose order would otherwise expire. */
 static uint32_t term_after_loss(const struct raft_group *g)
 {
-    const int64_t last = plog_bound_last(g->log).term;
+    const int64_t last = MAX(plog_bound_last(g->log).term, plog_lost_epoch(g->log));
     const bool may_lack_marker = !g->damaged && g->lives == 0 && plog_end_was_lost(g->log) &&
                                  last <= g->term && last < INT32_MAX - FORCED_TERM_GAP;
 

@@ -64,7 +64,7 @@ static void log_free(struct tiered_log *t)
     timer_wheel_cancel(&c->timers, &t->trim_timer);
     list_remove(&c->tiering->logs, &t->link);
     tiered_log_clear_retries(t);
-    t->partition->holds_writes = false;
+    partition_hold(t->partition, HOLD_FOR_STORE, false);
     mem_free(t);
 }
 

@@ -111,8 +111,9 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     t->gate = gate;
     t->trusts_leader = t->trusts_leader && (gate == GATE_UNCHECKED || gate == GATE_PROBING);
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
-    p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_UNCHECKED) ||
-                                             is_resuming || awaits_markers(t));
+    partition_hold(p, HOLD_FOR_STORE,
+                   t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_UNCHECKED) ||
+                                          is_resuming || awaits_markers(t)));
     if (p->holds_writes) {
         tail_watches_publish(p);
     }

@@ -9,6 +9,8 @@
 #include "storage/plog.h"
 #include "storage/storage_internal.h"
 
+#define LOST_END_FILE "lost-end"
+
 struct opening {
     struct plog *log;
     struct store_recovery *recovery;
@@ -20,6 +22,7 @@ struct opening {
     struct buf checkpoint_bytes;
     bool there; /* a checkpoint file exists */
     bool believed;
+    bool has_lost_end_file;
     bool control; /* the journals hold entries other than appends, or the log is being rewritten */
     int64_t start;
     struct redo_floor floor;
@@ -79,3 +82,7 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
 enum err opening_scan(struct opening *o);
 /* Makes the segment count as corrupt before anything has read it. The scrubber then verifies it, which starts its repair. */
 void opening_mark_corrupt(struct opening *o, struct segment *g);
+
+/* lost_end_file.c: saves a new loss of the log's end, or restores an earlier one. Call it before the checkpoint is replaced. Blocks, and
+ * returns the errors of the disk. */
+enum err opening_remember_lost_end(const struct opening *o);

@@ -5,6 +5,7 @@
  *          4 scan from the checkpoint to the end, with all checks (opening_scan.c)  5 where a cut or a log start stands in
  *          the old journals, or the checkpoint was not believed, write a new one, because those journals go.
  */
+#include "base/durable_file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/plog_aborted.h"
@@ -45,7 +46,7 @@ static bool is_old(const struct opening *o, int64_t base)
 
 static enum err list_names(struct opening *o)
 {
-    enum err e = segment_list(o->env, o->dir, &o->names);
+    enum err e = segment_list(o->env, o->dir, &o->names, &o->has_lost_end_file);
 
     o->log->dir_made = e == OK;
     return e == ERR_NOT_FOUND ? OK : e;
@@ -435,15 +436,30 @@ static bool lacks_metadata(const struct plog *l)
     return l->role == PLOG_METADATA && (l->end_lost || l->folder_lost);
 }
 
+static enum err remove_checkpoint(const struct opening *o)
+{
+    char path[ENV_PATH_BYTES];
+    const enum err e = env_unlink(o->env, small_file_path(o->dir, "checkpoint", path));
+
+    return e == OK || e == ERR_NOT_FOUND ? sync_once(env_sync_dir(o->env, o->dir)) : e;
+}
+
 /* Cuts and log starts of the journals stand in a new checkpoint before the journals go. It is synced with all that was
  * written at this start, so that thousands of logs do not wait for that one by one. Where the old one may hold the only copy
  * of a log start or a note, the new one must be durable before it is renamed. The metadata log does not wait for others,
- * because its failure must end the startup. */
+ * because its failure must end the startup.
+ *
+ * A checkpoint beyond a lost end must not survive a power failure: once the files have grown again, it would look valid. */
 static enum err replace_checkpoint(struct opening *o)
 {
     struct plog *l = o->log;
     int file = -1;
 
+    TRY(opening_remember_lost_end(o));
+    if (l->end_lost && l->damage == OK && !lacks_metadata(l) && list_empty(&l->segments) &&
+        l->raft == NULL) {
+        return remove_checkpoint(o);
+    }
     if ((l->damage != OK && !has_note_to_keep(l)) || lacks_metadata(l) ||
         (list_empty(&l->segments) && l->raft == NULL) ||
         (!o->control && (o->believed || !o->there))) {
@@ -452,7 +468,7 @@ static enum err replace_checkpoint(struct opening *o)
     TRY(l->dir_made ? OK : log_dirs_make(o->env, o->dir));
     l->dir_made = true;
     TRY(checkpoint_take(l));
-    bool is_precious = (o->there && l->start > 0) || l->raft != NULL;
+    bool is_precious = (o->there && l->start > 0) || l->raft != NULL || l->end_lost;
     bool is_deferred = is_precious && o->entries != NULL && l->role != PLOG_METADATA;
     enum err e = is_deferred ? recovery_checkpoint(o, buf_view(&l->checkpoint))
                              : checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
@@ -470,7 +486,7 @@ static enum err replace_checkpoint(struct opening *o)
     }
     if (e != OK || o->entries == NULL) {
         (void)env_close(o->env, file);
-        return e;
+        return e == OK && l->end_lost ? sync_once(env_sync_dir(o->env, o->dir)) : e;
     }
     return recovery_redone(o->recovery, o->entries, file, o->dir, l->store->files_max);
 }
@@ -537,10 +553,10 @@ static enum err open_steps(struct opening *o)
     const struct checkpoint *c = &o->checkpoint;
     int64_t durable_end = o->believed && c->segment_count > 0 ? c->next_offset + c->delta : 0;
 
-    l->checkpoint_epoch =
-        o->believed && c->epoch_count > 0 ? c->epochs[c->epoch_count - 1].epoch : 0;
+    l->lost_epoch = o->believed && c->epoch_count > 0 ? c->epochs[c->epoch_count - 1].epoch : 0;
     if (opening_name_count(o) == 0) {
         l->end_lost = durable_end > 0;
+        o->believed = o->believed && !l->end_lost;
         return open_empty(o);
     }
     TRY(check_files(o));

@@ -12,7 +12,7 @@
  * TRUNCATE  This entry removes later segments and shortens its own. The directory is synced even if no file was written, so that
  *           removed files cannot reappear after the entry is gone.
  */
-#include "storage/storage_internal.h"
+#include "storage/recovery/opening.h"
 
 #include <stdio.h>
 
@@ -62,7 +62,7 @@ static enum err remove_replaced(struct env *env, const char *dir, struct buf *na
     return OK;
 }
 
-enum err segment_list(struct env *env, const char *dir, struct buf *names)
+enum err segment_list(struct env *env, const char *dir, struct buf *names, bool *has_lost_end)
 {
     char path[ENV_PATH_BYTES];
     struct buf files;
@@ -81,6 +81,8 @@ enum err segment_list(struct env *env, const char *dir, struct buf *names)
         } else if (segment_parse_name(file, SEGMENT_UNFINISHED, &name) == OK) {
             (void)snprintf(path, sizeof(path), "%.700s/%.300s", dir, file);
             (void)env_unlink(env, path);
+        } else if (has_lost_end != NULL && strcmp(file, LOST_END_FILE) == 0) {
+            *has_lost_end = true;
         }
     }
     buf_deinit(&files);
@@ -204,7 +206,7 @@ static enum err remove_later(struct redo *o, int64_t than)
     struct segment_name name;
 
     buf_init(&names, NAMES_BYTES_MAX);
-    enum err e = segment_list(o->env, o->dir, &names);
+    enum err e = segment_list(o->env, o->dir, &names, NULL);
     for (size_t at = names.len; e == OK && at > 0; at -= sizeof(name)) {
         memcpy(&name, names.at + at - sizeof(name), sizeof(name));
         if (name.base <= than) {
@@ -256,7 +258,7 @@ static enum err redo_reset(struct redo *o)
     ASSERT(o->payload.len == 0);
     TRY(leave_file(o));
     buf_init(&names, NAMES_BYTES_MAX);
-    enum err e = segment_list(o->env, o->dir, &names);
+    enum err e = segment_list(o->env, o->dir, &names, NULL);
     for (size_t at = 0; e == OK && at < names.len; at += sizeof(struct segment_name)) {
         e = segment_remove(o->env, o->dir,
                            (const struct segment_name *)(const void *)(names.at + at));

@@ -5,12 +5,12 @@ import re
 from pathlib import Path
 
 from ask import Client, patiently
-from batch import batch, crc32c
-from cli import rows, weir
-from cluster import Cluster, kill, on_leader
+from batch import batch, crc32c, record
+from cli import Running, command, rows, weir
+from cluster import Cluster, create, kill, on_leader
 from lost_disks_test import create_on, is_reassigning, reassign
 from metrics import numbers
-from node import Node, Tests, free_port, until
+from node import WAIT_S, Node, Tests, free_port, until
 from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
 
 MARKER_BYTES = 78
@@ -86,6 +86,46 @@ def a_lost_end_is_reported_until_the_next_startup():
         assert numbers(node)["weir_replica_ends_lost_total", ""] == 0
 
 
+def a_group_continues_at_the_lost_end(replicas_at_first):
+    """One consumer starts while the partition is offline, and one after the log has grown again."""
+    def write(*values):
+        for value in values:
+            on_leader(cluster, lambda client, value=value: client.produce("t", 0, batch(records=record(value=value.encode()))))
+
+    def consumer(group):
+        return Running(command(cluster.members[1].at, "consume", "t", "online", "-g", group, "-o", "%v\\n", "--timeout", str(WAIT_S)))
+
+    def expect(running, *values):
+        until(lambda: running.lines()[-1:] == [values[-1]], "the last record")
+        assert running.lines() == list(values) and running.stop() in (0, 130), running.errors()
+
+    with Cluster().set("group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1") as cluster:
+        node = cluster.members[0]
+        create_on(node, [1, 2][:replicas_at_first])
+        reassign(node, [1])
+        until(lambda: not is_reassigning(node))
+        create(cluster, "online")  # the command exits if no partition at all has a leader
+        write("kept")
+        node.stop()
+        [segment] = Path(node.data).glob("**/topics/t/*-0/*.log")
+        size = segment.stat().st_size
+        node.start()
+        write("lost")
+        for group in "early", "late":
+            with consumer(group) as running:
+                expect(running, "kept", "lost")
+        for values in ("a", "b"), ("c", "d", "e"):
+            node.stop()
+            os.truncate(segment, size)
+            with consumer("early") as running:
+                until(lambda running=running: "leader" in running.errors(), "the consumer to wait")
+                node.start()
+                write(*values)
+                expect(running, *values)
+            with consumer("late") as running:
+                expect(running, *values)
+
+
 def a_lost_end_commits_no_aborted_offset():
     with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster:
         create_on(cluster.members[0], [1])
@@ -124,6 +164,7 @@ def a_transaction_continues_after_a_crash_loop():
 tests = Tests()
 for count in 1, 2:
     tests.test(no_lost_end_exposes_aborted_records, count)
+    tests.test(a_group_continues_at_the_lost_end, count)
 tests.test(a_lost_end_commits_no_aborted_offset)
 tests.test(a_transaction_continues_after_a_crash_loop)
 tests.test(a_lost_epoch_is_not_used_again)

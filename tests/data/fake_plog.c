@@ -271,10 +271,16 @@ bool plog_end_was_lost(const struct plog *l)
     return false;
 }
 
-int32_t plog_checkpoint_epoch(const struct plog *l)
+bool plog_end_is_hidden(const struct plog *l)
 {
     (void)l;
-    return 0;
+    return false;
+}
+
+int32_t plog_lost_epoch(const struct plog *l)
+{
+    (void)l;
+    return -1;
 }
 
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,

@@ -9,6 +9,7 @@
  *            3 JOURNAL      starts a journal file with this header
  *            4 GROUP        the next block of that file, linked to the header and the previous group
  *            5 STRAY        like GROUP, but written unchanged
+ *            6 LOST_END     the log's record of a lost end
  *          Checksums are fixed up, except in a STRAY, so that the input reaches the parsers.
  * PASSES   If a startup opens and closes the log without errors, the next startup finds the same log start and end.
  */
@@ -42,7 +43,7 @@ enum {
     ENTRY_AT_POSITION = 40,
 };
 
-enum kind { SEGMENT, CHECKPOINT, INDEX, JOURNAL, GROUP, STRAY, KIND_COUNT };
+enum kind { SEGMENT, CHECKPOINT, INDEX, JOURNAL, GROUP, STRAY, LOST_END, KIND_COUNT };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -124,8 +125,9 @@ static void group(struct journals *j, struct bytes piece)
 
 static void put(struct sim_disk *disk, enum kind kind, struct bytes piece)
 {
-    static const char *const names[] = {LOG_DIR "00000000000000000000.log", LOG_DIR "checkpoint",
-                                        LOG_DIR "00000000000000000000.idx"};
+    static const char *const names[] = {
+        LOG_DIR "00000000000000000000.log", LOG_DIR "checkpoint",
+        LOG_DIR "00000000000000000000.idx", [LOST_END] = LOG_DIR "lost-end"};
     static uint8_t file[UINT16_MAX];
     struct bytes rest = {file, piece.len};
     struct batch_header h;
@@ -156,7 +158,7 @@ static void fill(struct sim_disk *disk, struct bytes rest)
             group(&j, piece);
         } else if (kind == STRAY && piece.len > 0) {
             (void)block(&j, piece);
-        } else if (kind < JOURNAL) {
+        } else if (kind < JOURNAL || kind == LOST_END) {
             put(disk, kind, piece);
         }
         rest = bytes_slice(rest, PIECE_HEAD + piece.len, rest.len);

@@ -1,5 +1,6 @@
 /* tests/sim/returned_disk_scenario.c: the node of some sole replicas changes its disk several times, to an empty one or to one that it
  * has used before. Nodes lose power while the cluster learns of the change, and the next change may come before it has.
+ * In a second scenario the disk stays, but its segment files lose their ends.
  *
  * CHECKED  A partition has every record that was acknowledged on the current disk, and none from another disk.
  *          A group that commits no leader epochs has read every record below its committed offset.
@@ -8,10 +9,14 @@
  */
 #include "tests/sim/returned_disk_stage.h"
 #include "tests/sim/script_transactions.h"
+#include "tests/sim/sim_disk_copy.h"
 
-#define TOPIC  DISK_STAGE_TOPIC
-#define GROUP  BYTES("readers")
-#define ORDERS "orders" /* the topic of the transactions */
+#include <stdio.h>
+
+#define TOPIC     DISK_STAGE_TOPIC
+#define TOPIC_DIR "/data0/topics/" TOPIC
+#define GROUP     BYTES("readers")
+#define ORDERS    "orders" /* the topic of the transactions */
 
 enum {
     BROKERS = DISK_STAGE_BROKERS,
@@ -23,13 +28,15 @@ enum {
     TRIES = 300,
     RETRY_US = 100 * 1000,
     INTERRUPT_US_MAX = 1500 * 1000,
+    STARTUP_OPS_MAX = 400,
+    FILE_BYTES_MAX = 64 << 20,
 };
 
 struct model {
     struct disk_stage stage;
     /* A record's value is its index here. */
     struct sent_record {
-        int disk;
+        int disk; /* -1: the disk has lost it */
         int32_t partition;
         int64_t offset; /* -1: not acknowledged */
         bool is_read;   /* by the group */
@@ -213,7 +220,7 @@ static void check_restart(struct model *m)
     SCENARIO_CHECK(committed_offset(m, 0) == before, "a restart has moved the group");
 }
 
-SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
+static struct model *model_new(struct scenario_run *run)
 {
     struct model *m = ARENA_NEW(run->arena, struct model);
 
@@ -222,6 +229,13 @@ SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
     script_create(m->stage.client, &(struct script_topic){ORDERS, 1, {m->stage.broker}, 1, {NULL}});
     script_init_producer(m->stage.client, &m->producer);
     write_and_check(m);
+    return m;
+}
+
+SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
+{
+    struct model *m = model_new(run);
+
     for (int i = 0; i < CHANGES; i++) {
         change_disk(m);
         if (i == CHANGES - 1 || below(m, 4) != 0) {
@@ -229,6 +243,166 @@ SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
         }
     }
     check_restart(m);
+    write_and_check(m);
+    disk_stage_end(&m->stage);
+}
+
+/* ---- lost ends ---- */
+
+/* A state of the segment files that they can fall back to. */
+struct saved_ends {
+    const char *dir;
+    int record_count;
+    int64_t offsets[PARTITIONS];
+};
+
+static struct sim_disk *disk_of(const struct model *m)
+{
+    return sim_node_disk(m->stage.cluster.brokers[m->stage.broker].machine);
+}
+
+static void stop_cleanly(struct model *m)
+{
+    node_stop_begin(m->stage.cluster.brokers[m->stage.broker].node);
+    cluster_stage_stop_end(&m->stage.cluster, m->stage.broker);
+}
+
+static struct saved_ends save_ends(struct model *m, int round)
+{
+    struct saved_ends saved = {
+        .dir = (const char *)arena_format(m->stage.cluster.run->arena, "/saved%d", round).at,
+        .record_count = m->record_count};
+
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        saved.offsets[p] =
+            plog_end(script_replica(m->stage.client, m->stage.broker, TOPIC, p)->log);
+    }
+    stop_cleanly(m);
+    if (sim_disk_exists(disk_of(m), TOPIC_DIR)) {
+        sim_disk_copy(disk_of(m), TOPIC_DIR, disk_of(m), saved.dir);
+    }
+    disk_stage_restart_with(&m->stage, 0);
+    return saved;
+}
+
+static void lose_ends(struct model *m, const struct saved_ends *saved)
+{
+    char from[ENV_PATH_BYTES];
+    struct buf paths, content;
+
+    buf_init(&paths, FILE_BYTES_MAX);
+    buf_init(&content, FILE_BYTES_MAX);
+    ASSERT(sim_disk_files(disk_of(m), &paths) == OK);
+    for (size_t at = 0; at < paths.len; at += strlen((const char *)paths.at + at) + 1) {
+        const char *path = (const char *)paths.at + at;
+
+        if (strstr(path, TOPIC_DIR) == path && strstr(path, ".log") != NULL) {
+            (void)snprintf(from, sizeof(from), "%s%s", saved->dir, path + strlen(TOPIC_DIR));
+            buf_reset(&content);
+            if (sim_disk_peek(disk_of(m), from, &content) == OK) {
+                sim_disk_put(disk_of(m), path, buf_view(&content));
+            } else {
+                sim_disk_remove(disk_of(m), path);
+            }
+        }
+    }
+    buf_deinit(&paths);
+    buf_deinit(&content);
+    for (int i = saved->record_count; i < m->record_count; i++) {
+        m->records[i].disk = -1;
+    }
+}
+
+/* The power fails during the startup that finds the loss, and again while the cluster learns of it. */
+static void start_with_interruptions(struct model *m)
+{
+    struct cluster_stage *cluster = &m->stage.cluster;
+
+    (void)sim_node_restart(cluster->brokers[m->stage.broker].machine);
+    sim_disk_crash_in(disk_of(m), 1 + below(m, STARTUP_OPS_MAX));
+    if (!cluster_stage_up(cluster, m->stage.broker) || !sim_disk_crash_is_planned(disk_of(m))) {
+        disk_stage_power_off(&m->stage);
+        disk_stage_restart_with(&m->stage, 0);
+    }
+    sim_disk_crash_in(disk_of(m), 0);
+    for (uint64_t n = below(m, 3); n > 0; n--) {
+        sim_run_for(cluster->run->sim, below(m, INTERRUPT_US_MAX >> below(m, 8)));
+        try_writes(m);
+        cluster_stage_power_cut(cluster,
+                                below(m, 2) == 0 ? m->stage.broker : (int)below(m, BROKERS));
+    }
+}
+
+static void forget_raft_history(struct model *m)
+{
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        promises_forget(m->stage.cluster.promises,
+                        &(struct plog_key){script_topic_id(m->stage.client, TOPIC), p});
+    }
+}
+
+static void check_lost_ends(struct model *m, const struct saved_ends *saved)
+{
+    int64_t wanted[PARTITIONS];
+
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        const int64_t before = committed_offset(m, p);
+
+        wanted[p] = MIN(before, saved->offsets[p]);
+    }
+    stop_cleanly(m);
+    lose_ends(m, saved);
+    forget_raft_history(m);
+    start_with_interruptions(m);
+    disk_stage_settle(&m->stage);
+    script_sleep(m->stage.client, INTERRUPT_US_MAX);
+    try_writes(m);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        const int64_t now = committed_offset(m, p);
+
+        SCENARIO_CHECK(now == wanted[p], "the group is at offset %" PRId64 ", not %" PRId64, now,
+                       wanted[p]);
+    }
+}
+
+/* A partition that once had two replicas keeps using Raft. */
+static void switch_to_raft(struct model *m)
+{
+    for (int replicas = 2; replicas > 0; replicas--) {
+        script_reassign(m->stage.client,
+                        &(struct script_topic){TOPIC,
+                                               PARTITIONS,
+                                               {m->stage.broker, (m->stage.broker + 1) % BROKERS},
+                                               replicas,
+                                               {NULL}});
+        script_sleep(m->stage.client, 4 * (uint64_t)INTERRUPT_US_MAX);
+    }
+}
+
+SCENARIO(sole_replicas_recover_from_lost_ends, SIM_FEW_SEEDS)
+{
+    struct model *m = model_new(run);
+    struct saved_ends saved = {0};
+
+    if (run->seed % 2 == 0) {
+        switch_to_raft(m);
+    }
+    for (int round = 0; round < CHANGES; round++) {
+        if (round == 0 || below(m, 3) == 0) {
+            saved = save_ends(m, round);
+            write_and_check(m);
+        }
+        check_lost_ends(m, &saved);
+        write_and_check(m);
+    }
+    check_restart(m);
+    /* Then no node remembers an epoch that is not in the metadata. */
+    disk_stage_power_off(&m->stage);
+    for (int i = 1; i < BROKERS; i++) {
+        cluster_stage_power_cut(&m->stage.cluster, (m->stage.broker + i) % BROKERS);
+    }
+    forget_raft_history(m);
+    disk_stage_restart_with(&m->stage, 1);
     write_and_check(m);
     disk_stage_end(&m->stage);
 }

@@ -1,0 +1,44 @@
+/* broker/partition/lost_end.c: decides when the hold begins and ends.
+ *
+ * No recovery is needed by a replica that can copy the records again, from its leader or through a link, or by a coordinator's log, which
+ * has no consumers. A log that ends in corruption refuses appends anyway, and only an operator may give that end up.
+ */
+#include "broker/partition/lost_end.h"
+
+#include "base/log.h"
+#include "broker/core/node.h"
+#include "broker/image/cluster_links.h"
+#include "broker/partition/returned_disk.h"
+#include "storage/plog_raft.h"
+
+void lost_end_check(struct partition *p, const struct image_topic *topic)
+{
+    const struct image_partition *now = &topic->partitions[p->key.partition];
+    const struct image *image = p->core->image;
+
+    p->lost_epoch = plog_lost_epoch(p->log);
+    if (p->lost_epoch < 0 || now->replica_count > 1) {
+        return;
+    }
+    if (plog_end_was_lost(p->log)) {
+        p->lost_epoch = MAX(p->lost_epoch, now->takeover.forced_term);
+        p->core->stats.replica_ends_lost++;
+        log_error("the only replica has lost its newest records; check the disk",
+                  "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(topic->name),
+                  p->key.partition, plog_end(p->log));
+    }
+    if (image_allows(image, FEATURE_LEVEL_8) && p->machine == NULL && !plog_end_is_hidden(p->log) &&
+        mirror_is_writable(image_mirror(image, topic->id))) {
+        partition_hold(p, HOLD_FOR_LOST_END, true);
+        lost_end_follow(p, now);
+    }
+}
+
+void lost_end_follow(struct partition *p, const struct image_partition *now)
+{
+    if (partition_holds_lost_end(p) &&
+        (now->replica_count > 1 ||
+         returned_disk_takeover(p->core, now).forced_term > p->lost_epoch)) {
+        partition_hold(p, HOLD_FOR_LOST_END, false);
+    }
+}

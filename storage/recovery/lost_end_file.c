@@ -1,0 +1,66 @@
+/* storage/recovery/lost_end_file.c: remembers that a log has lost its end, after startup has replaced the checkpoint that showed it.
+ *
+ * The file names the remaining end, so it expires with the next record. The log's owner has until then to handle the loss, however often
+ * the node restarts. The content is a version, a CRC-32C, the end offset, the count of internal entries and the lost epoch.
+ */
+#include "base/crc32c.h"
+#include "base/durable_file.h"
+#include "protocol/wire.h"
+#include "storage/recovery/opening.h"
+
+enum { VERSION = 1, CRC_AT = 4, OFFSET_AT = 8, DELTA_AT = 16, EPOCH_AT = 24, FILE_BYTES = 28 };
+
+static uint32_t checksum(const uint8_t at[FILE_BYTES])
+{
+    return crc32c(0, (struct bytes){at + OFFSET_AT, FILE_BYTES - OFFSET_AT});
+}
+
+static enum err load(const struct opening *o)
+{
+    struct plog *l = o->log;
+    uint8_t at[FILE_BYTES];
+    char path[ENV_PATH_BYTES];
+    size_t len;
+
+    TRY(small_file_read(o->env, o->dir, LOST_END_FILE, at, sizeof(at), &len));
+    if (len != sizeof(at) || wire_load_u32(at) != VERSION ||
+        wire_load_u32(at + CRC_AT) != checksum(at) ||
+        wire_load_u64(at + OFFSET_AT) != (uint64_t)l->end.offset) {
+        (void)env_unlink(o->env, small_file_path(o->dir, LOST_END_FILE, path));
+        return OK;
+    }
+    const int32_t epoch = (int32_t)wire_load_u32(at + EPOCH_AT);
+
+    l->lost_epoch = l->end_lost ? MAX(l->lost_epoch, epoch) : epoch;
+    l->end_lost = l->end_lost || wire_load_u64(at + DELTA_AT) == (uint64_t)l->end.delta;
+    l->ends_at_loss = true;
+    return OK;
+}
+
+static enum err save(const struct opening *o)
+{
+    const struct plog *l = o->log;
+    uint8_t at[FILE_BYTES];
+
+    wire_store_u32(at, VERSION);
+    wire_store_u64(at + OFFSET_AT, (uint64_t)l->end.offset);
+    wire_store_u64(at + DELTA_AT, (uint64_t)l->end.delta);
+    wire_store_u32(at + EPOCH_AT, (uint32_t)l->lost_epoch);
+    wire_store_u32(at + CRC_AT, checksum(at));
+    return small_file_write(o->env, o->dir, LOST_END_FILE, (struct bytes){at, sizeof(at)});
+}
+
+enum err opening_remember_lost_end(const struct opening *o)
+{
+    struct plog *l = o->log;
+    const bool is_new = l->end_lost;
+
+    l->ends_at_loss = is_new;
+    /* An unreplicated coordinator may never append again, so its file would not expire. */
+    if (l->damage != OK || l->role == PLOG_METADATA ||
+        (l->role != PLOG_RECORDS && plog_note(l).len == 0)) {
+        return OK;
+    }
+    TRY(o->has_lost_end_file ? load(o) : OK);
+    return is_new ? save(o) : OK;
+}
