@@ -12,5 +12,6 @@
 
 /* Call when the partition has been opened. Reports a lost end, and sets HOLD_FOR_LOST_END if a recovery is due. */
 void lost_end_check(struct partition *p, const struct image_topic *topic);
-/* Call when the replica has applied a change of the partition's metadata. Ends the hold once the recovery is recorded. */
+/* Call when the replica has applied a change of the partition's metadata. Ends the hold once the recovery is recorded, or
+ * without one if the partition has got more replicas. */
 void lost_end_follow(struct partition *p, const struct image_partition *now);
