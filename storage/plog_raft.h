@@ -81,6 +81,10 @@ enum err plog_start_segment(struct plog *l);
 bool plog_end_was_lost(const struct plog *l);
 /* The last leader epoch in that checkpoint, or -1 if no end was lost. Later startups report it until a record is appended. */
 int32_t plog_lost_epoch(const struct plog *l);
+/* True if the log is empty because its folder was removed (storage/recovery/witness.h). */
+bool plog_folder_was_lost(const struct plog *l);
+/* Blocks. Treats that as a lost end whose last leader epoch was at least `epoch`. The log fails if this cannot be saved. */
+void plog_accept_lost_folder(struct plog *l, int32_t epoch);
 /* True if, at startup, a segment was missing although later ones existed. The next startup will not detect it again. */
 bool plog_file_was_lost(const struct plog *l);
 

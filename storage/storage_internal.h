@@ -742,15 +742,6 @@ enum err reset_recover(struct plog *l, struct recovered_log *from, struct checkp
                        struct buf *checkpoint_bytes, bool *anew);
 
 /* plog_redo.c */
-struct redo_floor {
-    bool known; /* else the journals say nothing of the log's end, so all of its files is synced */
-    int64_t base; /* behind the last APPEND or at the last cut */
-    uint64_t position;
-    bool ends; /* the files were cut off there */
-};
-/* B. Writes the journals' entries into the log's files; they are synced before the journals go. */
-enum err plog_redo(struct plog *l, struct recovered_log *entries, const char *dir,
-                   struct redo_floor *floor);
 /* B. struct segment_name of every segment file, rising. Files whose place another one took are removed. ERR_NOT_FOUND: no
  * directory. Sets *has_lost_end, which may be NULL, if it meets LOST_END_FILE. */
 enum err segment_list(struct env *env, const char *dir, struct buf *names, bool *has_lost_end);

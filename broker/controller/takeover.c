@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "broker/image/leaders.h"
+#include "broker/image/provisional.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/election_type.h"
 #include "protocol/reused_offsets.h"
@@ -129,11 +130,14 @@ void takeover_recover_lost_end(struct metadata *m, const struct image_topic *top
                                int32_t partition, const struct takeover_request *r)
 {
     const struct image_partition *p = &topic->partitions[partition];
+    const int32_t at = provisional_sole_original(p);
+    /* Keeps the double gap of a sole replica. */
+    const uint32_t extra = p->replica_count > 1 ? FORCED_TERM_GAP : 0;
 
-    if (p->replica_count == 1 && takeover_is_assigned(p, r->replica_id) &&
+    if (at >= 0 && image_replica_id(p, at) == r->replica_id &&
         p->takeover.forced_term <= r->log_term) {
         /* It fails only if the epochs are used up. */
-        (void)takeover_force(m, topic, partition, (struct takeover_survivor){0},
-                             (uint32_t)MAX(r->term, r->log_term));
+        (void)takeover_force(m, topic, partition, (struct takeover_survivor){.at = at},
+                             (uint32_t)MAX(r->term, r->log_term) + extra);
     }
 }

@@ -80,6 +80,7 @@ struct takeover_survivor {
 bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t partition,
                     struct takeover_survivor from, uint32_t term_seen);
 
-/* Records a forced recovery for a sole replica that has lost its end, unless there is one after r->log_term, the last lost term. */
+/* Records a forced recovery for a sole replica that has lost its end, unless there is one after r->log_term, the last lost term.
+ * Replicas that a reassignment is adding start again. */
 void takeover_recover_lost_end(struct metadata *m, const struct image_topic *topic,
                                int32_t partition, const struct takeover_request *r);

@@ -15,6 +15,20 @@ static inline bool replica_is_provisional(const struct image_partition *p, int32
                                       (p->memberships[at].joins && !p->memberships[at].leaves));
 }
 
+/* Returns the position of the only replica that is not provisional, or -1 if there is not exactly one. */
+static inline int32_t provisional_sole_original(const struct image_partition *p)
+{
+    int32_t at = -1, count = 0;
+
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (!replica_is_provisional(p, i)) {
+            at = i;
+            count++;
+        }
+    }
+    return count == 1 ? at : -1;
+}
+
 struct provisional_report {
     int32_t leader_epoch; /* -1 if there is no report */
     uint32_t bits;        /* from provisional_bits() */

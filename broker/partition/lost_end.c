@@ -2,14 +2,32 @@
  *
  * No recovery is needed by a replica that can copy the records again, from its leader or through a link, or by a coordinator's log, which
  * has no consumers. A log that ends in corruption refuses appends anyway, and only an operator may give that end up.
+ * An operator also decides if a reassignment may already have copied the lost records.
  */
 #include "broker/partition/lost_end.h"
 
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
+#include "broker/image/provisional.h"
 #include "broker/partition/returned_disk.h"
+#include "broker/replica/replica_takeover.h"
 #include "storage/plog_raft.h"
+
+/* Replicas that a reassignment is adding do not count. */
+static bool is_sole(const struct partition *p, const struct image_partition *now)
+{
+    const int32_t at = provisional_sole_original(now);
+
+    return at >= 0 && image_replica_id(now, at) == p->replica.id;
+}
+
+void lost_end_include_folder(struct partition *p)
+{
+    if (plog_folder_was_lost(p->log) && p->machine == NULL) {
+        plog_accept_lost_folder(p->log, p->replica.role.epoch);
+    }
+}
 
 void lost_end_check(struct partition *p, const struct image_topic *topic)
 {
@@ -17,7 +35,8 @@ void lost_end_check(struct partition *p, const struct image_topic *topic)
     const struct image *image = p->core->image;
 
     p->lost_epoch = plog_lost_epoch(p->log);
-    if (p->lost_epoch < 0 || now->replica_count > 1) {
+    if (p->lost_epoch < 0 || !is_sole(p, now) ||
+        (now->replica_count > 1 && replica_may_have_copies(&p->replica))) {
         return;
     }
     if (plog_end_was_lost(p->log)) {
@@ -37,8 +56,20 @@ void lost_end_check(struct partition *p, const struct image_topic *topic)
 void lost_end_follow(struct partition *p, const struct image_partition *now)
 {
     if (partition_holds_lost_end(p) &&
-        (now->replica_count > 1 ||
-         returned_disk_takeover(p->core, now).forced_term > p->lost_epoch)) {
+        (!is_sole(p, now) || returned_disk_takeover(p->core, now).forced_term > p->lost_epoch)) {
         partition_hold(p, HOLD_FOR_LOST_END, false);
     }
+}
+
+bool lost_end_request(struct partition *p, struct takeover_request *out)
+{
+    struct replica_stall stall = {.term = (uint32_t)p->replica.role.epoch};
+
+    /* The remaining log may name voters that are gone, and then it gets no leader. */
+    if (!partition_holds_lost_end(p) ||
+        (!p->replica.role.serving && !replica_stall(&p->replica, &stall))) {
+        return false;
+    }
+    *out = (struct takeover_request){p->replica.id, (int32_t)stall.term, p->lost_epoch};
+    return true;
 }

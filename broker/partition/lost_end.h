@@ -2,16 +2,20 @@
  *
  * New records get the offsets of the lost ones. Only a forced recovery (broker/controller/takeover.h) moves groups back, and keeps later
  * leader epochs above this log's. So the partition serves no client until the controller has recorded one.
- * reassignment_apply.c sends the request while HOLD_FOR_LOST_END is set. This needs feature level 8.
+ * reassignment_apply.c sends the request while HOLD_FOR_LOST_END is set, and changes no member meanwhile. This needs feature level 8.
  *
  * OWNER    The partition's core.
  */
 #pragma once
 
+#include "broker/controller/takeover.h"
 #include "broker/partition/partition.h"
 
+/* Treats the removed folder of an unreplicated log as a lost end, and then blocks. Call it before the first epoch is chosen. */
+void lost_end_include_folder(struct partition *p);
 /* Call when the partition has been opened. Reports a lost end, and sets HOLD_FOR_LOST_END if a recovery is due. */
 void lost_end_check(struct partition *p, const struct image_topic *topic);
-/* Call when the replica has applied a change of the partition's metadata. Ends the hold once the recovery is recorded, or
- * without one if the partition has got more replicas. */
+/* Call when the replica has applied a change of the partition's metadata. Ends the hold once a recovery is recorded. */
 void lost_end_follow(struct partition *p, const struct image_partition *now);
+/* Fills in the request for the recovery. Returns false if there is no hold, or if the replica is still starting. */
+bool lost_end_request(struct partition *p, struct takeover_request *out);

@@ -148,6 +148,7 @@ static void choose_first_epoch(struct partition *p, const struct image_topic *to
     struct replica_role *role = &p->replica.role;
     struct plog_appended at;
 
+    lost_end_include_folder(p);
     if (plog_end_was_lost(p->log)) { /* consumers have seen the epochs of the lost records */
         role->epoch = MAX(role->epoch, plog_lost_epoch(p->log));
     }
@@ -312,7 +313,10 @@ void partition_update(struct partition *p, const struct image_topic *topic)
         partition_set_own_epoch(p, topic, epoch);
         returned_disk_note_epoch(p);
     }
-    lost_end_follow(p, &topic->partitions[p->key.partition]);
+    if (partition_holds_lost_end(p)) {
+        lost_end_follow(p, &topic->partitions[p->key.partition]);
+        reassignment_apply_continue(p);
+    }
     partition_notify_configured(p);
     observers_settings_changed(p);
     if (p->behind !=

@@ -25,6 +25,7 @@
 #include "broker/image/provisional.h"
 #include "broker/partition/copy_space.h"
 #include "broker/partition/leadership.h"
+#include "broker/partition/lost_end.h"
 #include "broker/partition/partition_observer.h"
 #include "broker/partition/takeover_watch.h"
 #include "broker/replica/replica_assignment.h"
@@ -44,6 +45,7 @@ struct reassigning {
     struct reassignment_complete own; /* submitted directly if this node is the controller */
     struct controller_call call;
     bool under_way;
+    bool has_holds;     /* a partition was held for its lost end at the last report */
     bool has_news;      /* there is more to report since the last request */
     uint64_t warned_us; /* when warn_about_wait() last logged, or 0 if never */
 };
@@ -117,13 +119,14 @@ static int32_t collect(struct reassigning *r, struct reassignment_complete_row *
         struct partition *p = CONTAINER_OF(link, struct partition, link);
         bool reports = is_done(p) || p->replica.wants_new_id;
         bool needs_epoch = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
+        struct takeover_request recovery;
 
-        if (partition_holds_lost_end(p) && p->replica.role.serving && count < ROWS_MAX) {
-            rows[count++] = (struct reassignment_complete_row){
-                .topic = p->key.topic_id,
-                .partition = p->key.partition,
-                .epoch = REASSIGNED_END_LOST,
-                .takeover = {p->replica.id, p->replica.role.epoch, p->lost_epoch}};
+        r->has_holds |= partition_holds_lost_end(p);
+        if (lost_end_request(p, &recovery) && count < ROWS_MAX) {
+            rows[count++] = (struct reassignment_complete_row){.topic = p->key.topic_id,
+                                                               .partition = p->key.partition,
+                                                               .epoch = REASSIGNED_END_LOST,
+                                                               .takeover = recovery};
         } else if ((reports || needs_epoch) && count < ROWS_MAX) {
             rows[count++] = (struct reassignment_complete_row){.topic = p->key.topic_id,
                                                                .partition = p->key.partition,
@@ -166,12 +169,15 @@ static void report(struct timer *t)
     struct reassigning *r = CONTAINER_OF(t, struct reassigning, timer);
 
     arena_reset(&r->arena);
-    r->has_news = false;
+    r->has_news = r->has_holds = false;
     r->own = (struct reassignment_complete){.change.done = decided_here,
                                             .node = r->core->node->broker_id};
     r->own.rows = ARENA_ARRAY(&r->arena, struct reassignment_complete_row, ROWS_MAX);
     r->own.row_count = r->own.rows == NULL ? 0 : collect(r, r->own.rows);
     if (r->own.row_count == 0) {
+        if (r->has_holds) {
+            report_later(r, AGAIN_US);
+        }
         return;
     }
     r->under_way = true;
@@ -433,6 +439,9 @@ static void advance_reassignment(struct partition *p, const struct image_partiti
     int count = wanted_of(now, wanted);
     uint64_t successor = first_eligible(p, wanted, count);
 
+    if (partition_holds_lost_end(p)) {
+        return;
+    }
     if (successor == 0) {
         warn_about_wait(p);
         return; /* keep the intact replica, because the corrupt replicas are repaired from it */

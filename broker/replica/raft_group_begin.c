@@ -269,6 +269,16 @@ static bool leads_for_another(const struct raft_group *g)
     return g->orders.term != 0 && configurations_of(g, known, index) > 0 && known[0].count > 1;
 }
 
+/* True if the log names this replica as its only voter, but its lost end may have added others. */
+static bool may_lack_voters(const struct raft_group *g)
+{
+    struct raft_configuration known[2] = {0};
+    uint64_t index[2];
+
+    return !g->config.persists_commit && g->config.node_count > 1 && plog_end_was_lost(g->log) &&
+           configurations_of(g, known, index) > 0 && is_only_voter(g, &known[0]);
+}
+
 static bool lacks_note(const struct raft_group *g)
 {
     return plog_note_lost(g->log) ||
@@ -390,7 +400,7 @@ void raft_group_begin(struct raft_group *g)
                  "without it, or run `weir partition recover` to use the other replica");
     } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
         e = become_replica(g);
-    } else if (!g->damaged && lacks_entries(g) && others_suffice(g)) {
+    } else if (!g->damaged && lacks_entries(g) && (others_suffice(g) || may_lack_voters(g))) {
         e = note_damage(g);
     } else if (g->note_due) {
         e = raft_group_save_hard_state(g, &g->note_ticket);

@@ -171,14 +171,16 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
             return OK;
         }
     } else if (is_alone(config) && plog_note(r->log).len == 0) {
-        if (!misses_copy(r)) {
-            return OK;
+        if (misses_copy(r)) {
+            log_error(
+                "a partition was moved to this node, but its data is missing, so it stays offline",
+                "topic=%.*s partition=%d: restore a backup during which it did not move, or start "
+                "it "
+                "empty with 'weir partition recover'",
+                BYTES_ARG(config->topic), config->key.partition);
+        } else if (!config->has_others || !plog_folder_was_lost(r->log)) {
+            return OK; /* otherwise the new replicas of a reassignment may have the records */
         }
-        log_error(
-            "a partition was moved to this node, but its data is missing, so it stays offline",
-            "topic=%.*s partition=%d: restore a backup during which it did not move, or start it "
-            "empty with 'weir partition recover'",
-            BYTES_ARG(config->topic), config->key.partition);
         group.member_count = 0;
     }
     enum err e = replica_join(r, &group);

@@ -89,6 +89,15 @@ bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender)
     return g->orders.forced_term != 0 && !is_assigned(g, sender);
 }
 
+bool replica_may_have_copies(const struct replica *r)
+{
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool settled;
+
+    return r->group != NULL && (r->group->damaged || plog_end_was_lost(r->log) ||
+                                replica_members(r, members, &settled) != 1);
+}
+
 /* ---- stalls ---- */
 
 /* Fills in the fields of `out` that depend on the other voters. Call it only for a replica that could use a grant. */

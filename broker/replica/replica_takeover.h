@@ -92,3 +92,5 @@ enum err replica_state_read(struct bytes in, struct replica_state *out);
 
 /* Makes a replica of a replicated log adopt this term, unless it has reached it, and campaign. */
 void replica_raise_term(struct replica *r, uint32_t term);
+/* True unless the log proves that it has no other member. Call it when the replica has just been opened. */
+bool replica_may_have_copies(const struct replica *r);

@@ -15,6 +15,7 @@
  */
 #include "base/mem.h"
 #include "storage/journal/sync_set.h"
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 
 /* -- a sync of all that was written -- */
@@ -26,11 +27,32 @@ struct sync_job {
     bool is_shutdown, is_of_one_log;
 };
 
+/* The journal is about to forget these logs. A witness that finds no room is made by a later startup. */
+static void make_witnesses(const struct store_job *j, const struct sync_set *y)
+{
+    char dir[ENV_PATH_BYTES];
+
+    for (uint32_t i = 0; i < y->name_count; i++) {
+        const struct sync_name *n = &y->names[i];
+        const struct sync_file *f = &y->files[n->file];
+        const bool is_log_dir = i == 0 || y->names[i - 1].file != n->file;
+
+        if (is_log_dir && f->needs_witness && f->err == OK &&
+            bytes_to_cstr(bytes_slice(buf_view(&y->paths), n->at, n->len), dir, sizeof(dir)) ==
+                OK &&
+            room_check(j->env, j->store->data_dir, j->store->disk->count,
+                       (struct room){.files = 1}) == OK) {
+            witness_make(j->env, dir);
+        }
+    }
+}
+
 static void sync_work(struct store_job *j)
 {
     struct sync_job *y = CONTAINER_OF(j, struct sync_job, job);
 
     (y->is_shutdown ? sync_set_run_offline : sync_set_run)(&y->set, j->env);
+    make_witnesses(j, &y->set);
 }
 
 static void sync_drop(struct store_job *j)
@@ -90,6 +112,9 @@ static void sync_fill(struct store *s, struct sync_set *y, bool bypasses, const 
             OK) {
             return;
         }
+        /* A replicated log gets its witness with its first checkpoint. */
+        y->files[y->count - 1].needs_witness =
+            !g->log->dir_synced && plog_note(g->log).len == 0 && witness_is_needed(g->log);
         segment_use(g);
     }
 }

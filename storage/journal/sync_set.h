@@ -11,7 +11,8 @@ struct sync_file {
     void *owner;  /* for the caller's use */
     enum err err; /* result of syncing the file and its directories */
     char *why;    /* text of that error; may be NULL */
-    bool name_failed; /* the sync of a directory failed, whatever the file's own result */
+    bool name_failed;   /* the sync of a directory failed, whatever the file's own result */
+    bool needs_witness; /* for the caller's use */
 };
 
 struct sync_name {

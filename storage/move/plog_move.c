@@ -229,7 +229,7 @@ static void commit(struct plog_move *m)
         return;
     }
     m->state = MOVE_COMMITTING;
-    m->needs_witness = plog_note(l).len > 0 || l->folder_lost;
+    m->needs_witness = witness_is_needed(l) || l->folder_lost;
     move_hold_set(m, HOLD_WRITES);
     move_submit(m, m->source.store, leave, left);
 }

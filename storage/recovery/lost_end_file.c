@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/durable_file.h"
 #include "protocol/wire.h"
+#include "storage/journal/sync_set.h"
 #include "storage/recovery/opening.h"
 
 enum { VERSION = 1, CRC_AT = 4, OFFSET_AT = 8, DELTA_AT = 16, EPOCH_AT = 24, FILE_BYTES = 28 };
@@ -37,9 +38,8 @@ static enum err load(const struct opening *o)
     return OK;
 }
 
-static enum err save(const struct opening *o)
+static enum err save(const struct plog *l, const char *dir)
 {
-    const struct plog *l = o->log;
     uint8_t at[FILE_BYTES];
 
     wire_store_u32(at, VERSION);
@@ -47,7 +47,7 @@ static enum err save(const struct opening *o)
     wire_store_u64(at + DELTA_AT, (uint64_t)l->end.delta);
     wire_store_u32(at + EPOCH_AT, (uint32_t)l->lost_epoch);
     wire_store_u32(at + CRC_AT, checksum(at));
-    return small_file_write(o->env, o->dir, LOST_END_FILE, (struct bytes){at, sizeof(at)});
+    return small_file_write(l->store->env, dir, LOST_END_FILE, (struct bytes){at, sizeof(at)});
 }
 
 enum err opening_remember_lost_end(const struct opening *o)
@@ -62,5 +62,40 @@ enum err opening_remember_lost_end(const struct opening *o)
         return OK;
     }
     TRY(o->has_lost_end_file ? load(o) : OK);
-    return is_new ? save(o) : OK;
+    return is_new ? save(l, o->dir) : OK;
+}
+
+bool plog_folder_was_lost(const struct plog *l)
+{
+    return l->folder_lost && list_empty(&l->segments);
+}
+
+/* The file must be durable first, because the next entry hides the loss. */
+static enum err save_in_new_folder(struct plog *l)
+{
+    char dir[ENV_PATH_BYTES];
+    struct sync_set names;
+
+    plog_dir(l, dir);
+    TRY(log_dirs_make(l->store->env, dir));
+    l->dir_made = true;
+    TRY(save(l, dir));
+    sync_set_init(&names);
+    enum err e = sync_set_add(&names, -1, l, dir, true);
+
+    if (e == OK) {
+        sync_set_run(&names, l->store->env);
+        e = names.files[0].err == OK ? OK : fail(ERR_IO, "cannot sync %s", dir);
+    }
+    sync_set_deinit(&names);
+    return e;
+}
+
+void plog_accept_lost_folder(struct plog *l, int32_t epoch)
+{
+    l->end_lost = l->ends_at_loss = true;
+    l->lost_epoch = MAX(l->lost_epoch, epoch);
+    if (save_in_new_folder(l) != OK) {
+        plog_fail(l, err_crumb());
+    }
 }

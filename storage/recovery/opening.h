@@ -11,6 +11,22 @@
 
 #define LOST_END_FILE "lost-end"
 
+struct redo_floor {
+    bool known; /* else the journals say nothing of the log's end, so all of its files is synced */
+    int64_t base; /* behind the last APPEND or at the last cut */
+    uint64_t position;
+    bool ends; /* the files were cut off there */
+    /* The last place where an entry was written beyond the end of its file, unless that file was truncated afterwards. */
+    struct redo_hole {
+        bool exists;
+        int64_t base;
+        uint64_t position;
+    } hole;
+};
+/* Blocks. Writes the journals' entries into the log's files; they are synced before the journals go. */
+enum err plog_redo(struct plog *l, struct recovered_log *entries, const char *dir,
+                   struct redo_floor *floor);
+
 struct opening {
     struct plog *log;
     struct store_recovery *recovery;

@@ -244,6 +244,7 @@ static enum err measure(const struct opening *o, const struct segment_name *name
 static enum err check_file(struct opening *o, uint32_t i, const struct segment_name *name)
 {
     const struct checkpoint *c = &o->checkpoint;
+    const struct redo_hole *hole = &o->floor.hole;
     struct segment_summary *g = &c->segments[i];
     bool last = i + 1 == c->segment_count;
     int64_t end = last ? c->next_offset : c->segments[i + 1].base_offset;
@@ -254,6 +255,10 @@ static enum err check_file(struct opening *o, uint32_t i, const struct segment_n
         if (size < g->bytes) {
             opening_report(o, g->base_offset, size, "the file is too short");
             o->believed = !last;
+            o->too_short = g;
+        } else if (hole->exists && hole->base == g->base_offset && hole->position < g->bytes) {
+            opening_report(o, g->base_offset, hole->position,
+                           "the file was missing or too short before the journal was replayed");
             o->too_short = g;
         }
         return OK;
@@ -711,60 +716,4 @@ enum err plog_open(struct store *s, const struct plog_config *config, struct plo
     }
     *out = l;
     return OK;
-}
-
-/* -- replaying a log -- */
-
-static enum err scan_to(struct plog *l, const struct segment *g, int64_t offset,
-                        enum err (*fn)(void *context, struct bytes batch), void *context)
-{
-    const struct index_sample *sample =
-        g->index_loaded ? index_find_offset(&g->index, offset) : NULL;
-    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
-    struct segment_scan c;
-    struct batch b;
-
-    plog_dir(l, dir);
-    segment_path(dir, &g->name, ".log", path);
-    TRY(segment_scan_open(&c, l->store->env, path, sample == NULL ? 0 : sample->position));
-    int64_t expect = sample == NULL ? g->summary.base_offset : sample->offset;
-    enum err e = OK;
-    while (e == OK && c.position < g->summary.bytes) {
-        struct damage_place place = {.position = c.position, .offset = expect};
-
-        e = segment_scan_next(&c, &b);
-        if (e == OK && b.header.base_offset != expect) {
-            e = fail(ERR_CORRUPT, "offset %" PRId64 " found, expected %" PRId64,
-                     b.header.base_offset, expect);
-        }
-        if (e == ERR_CORRUPT || e == ERR_IO) {
-            l->met = (struct damage_met){.scanned = true, .segment = g->name, .place = place};
-        }
-        expect = e == OK ? batch_next_offset(&b.header) : expect;
-        if (e == OK && !batch_is_internal(&b.header) && expect > offset) {
-            e = fn(context, b.bytes);
-        }
-    }
-    segment_scan_close(&c);
-    return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
-}
-
-enum err plog_scan(struct plog *l, int64_t offset,
-                   enum err (*fn)(void *context, struct bytes batch), void *context)
-{
-    const struct segment *from = plog_segment_of(l, offset);
-
-    if (l->blind) {
-        return fail(ERR_IO, "%s-%" PRId32 " could not be opened", l->topic, l->key.partition);
-    }
-    ASSERT(l->flushed_at == l->end.at);
-    list_for_each (&l->segments, link) {
-        const struct segment *g = CONTAINER_OF(link, struct segment, link);
-
-        if (offset < l->end.offset &&
-            (from == NULL || g->summary.base_offset >= from->summary.base_offset)) {
-            TRY(scan_to(l, g, offset, fn, context));
-        }
-    }
-    return l->damage;
 }

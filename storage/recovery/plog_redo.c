@@ -28,6 +28,7 @@ struct redo {
     int file;           /* descriptor of segment `base`; -1: none */
     int64_t base;
     struct redo_floor *floor;
+    struct redo_hole hole;
     bool exact; /* the journals record where the log ends */
 };
 
@@ -163,6 +164,9 @@ static enum err cut_first(struct redo *o, const struct recovered_entry *e)
     uint64_t size;
 
     TRY(env_size(o->env, o->file, &size));
+    if (size < e->position) {
+        o->hole = (struct redo_hole){true, e->segment_base, size};
+    }
     return size > e->position && (o->exact || reaches(o, e, size))
                ? env_truncate(o->env, o->file, e->position)
                : OK;
@@ -234,6 +238,8 @@ static enum err redo_cut(struct redo *o, const struct recovered_entry *e)
     }
     TRY(leave_file(o));
     TRY(remove_later(o, e->segment_base));
+    o->hole.exists &= o->hole.base < e->segment_base ||
+                      (o->hole.base == e->segment_base && o->hole.position < e->position);
     TRY(segment_remove_index(o->env, o->dir, e->segment_base));
     segment_path(o->dir, &(struct segment_name){.base = e->segment_base}, ".log", path);
     enum err found = env_open(o->env, path, ENV_OPEN_WRITE, &file);
@@ -265,6 +271,7 @@ static enum err redo_reset(struct redo *o)
     }
     buf_deinit(&names);
     *o->floor = (struct redo_floor){.known = true};
+    o->hole.exists = false;
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -345,6 +352,7 @@ static enum err redo_all(struct redo *o)
                                                   .position = o->floor->position}));
         o->floor->ends = true;
     }
+    o->floor->hole = o->hole;
     return leave_file(o);
 }
 

@@ -420,7 +420,7 @@ void recovery_prove_all(struct store_recovery *r)
     recovery_sync(r);
 }
 
-/* Each note stands in a durable checkpoint by now. */
+/* All segments, and the checkpoints with notes, are durable by now. */
 void recovery_make_witnesses(const struct store_recovery *r, const struct store *s)
 {
     char dir[ENV_PATH_BYTES];
@@ -428,7 +428,7 @@ void recovery_make_witnesses(const struct store_recovery *r, const struct store 
     list_for_each (&s->logs, link) {
         const struct plog *l = CONTAINER_OF(link, const struct plog, link);
 
-        if (plog_note(l).len == 0 || l->failure != OK) {
+        if (!witness_is_needed(l) || l->failure != OK) {
             continue;
         }
         if (r->lacks_room &&

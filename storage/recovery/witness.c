@@ -4,6 +4,8 @@
  */
 #include "storage/recovery/witness.h"
 
+#include "storage/storage_internal.h"
+
 #include <stdio.h>
 
 enum { LEVELS_BELOW_DATA = 3 };
@@ -32,6 +34,11 @@ static enum err touch(struct env *env, const char *path, unsigned flags)
     TRY(env_open(env, path, flags, &file));
     (void)env_close(env, file);
     return OK;
+}
+
+bool witness_is_needed(const struct plog *l)
+{
+    return plog_note(l).len > 0 || (l->role == PLOG_RECORDS && l->flushed_at > LOG_AT_FIRST);
 }
 
 void witness_make(struct env *env, const char *dir)

@@ -2,6 +2,8 @@
 """Leader epochs of sole replicas: a log that has lost its end skips some, and a crash loop is not taken for such a loss."""
 import os
 import re
+import shutil
+import signal
 from pathlib import Path
 
 from ask import Client, patiently
@@ -84,6 +86,33 @@ def a_lost_end_is_reported_until_the_next_startup():
         node.stop()
         node.start()
         assert numbers(node)["weir_replica_ends_lost_total", ""] == 0
+
+
+def a_removed_folder_is_reported_after_a_crash():
+    """The log has never had a checkpoint."""
+    with Node() as node:
+        weir(node.at, "topic", "create", "t")
+        leader_epoch(node)
+        kill([node])
+        node.end(signal.SIGKILL)
+        shutil.rmtree(Path(node.data, "data/topics/t"))
+        node.start()
+        assert "topic=t partition=0 end_offset=0" in node.log_of_this_start()
+        assert leader_epoch(node) > 10000
+
+
+def a_hole_before_the_journaled_records_is_reported():
+    with Node() as node:
+        weir(node.at, "topic", "create", "t")
+        leader_epoch(node)
+        node.stop()
+        node.start()
+        leader_epoch(node)
+        node.end(signal.SIGKILL)
+        [segment] = Path(node.data).glob("data/topics/t/*/*.log")
+        segment.unlink()
+        node.start()
+        assert "position=0: the file was missing or too short" in node.log_of_this_start()
 
 
 def a_group_continues_at_the_lost_end(replicas_at_first):
@@ -169,4 +198,6 @@ tests.test(a_lost_end_commits_no_aborted_offset)
 tests.test(a_transaction_continues_after_a_crash_loop)
 tests.test(a_lost_epoch_is_not_used_again)
 tests.test(a_lost_end_is_reported_until_the_next_startup)
+tests.test(a_removed_folder_is_reported_after_a_crash)
+tests.test(a_hole_before_the_journaled_records_is_reported)
 tests.end()

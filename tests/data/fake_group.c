@@ -7,6 +7,7 @@
 #include "broker/controller/registration.h"
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/partition/leader_updates.h"
+#include "broker/partition/lost_end.h"
 #include "broker/partition/near_replica.h"
 #include "broker/partition/new_producer_id.h"
 #include "broker/partition/produce_forward.h"
@@ -128,6 +129,25 @@ void raft_group_log_damaged(struct raft_group *g, enum err e)
 enum err replica_found_group(struct replica *r)
 {
     (void)r;
+    UNREACHABLE();
+}
+
+/* A log in memory loses nothing. */
+void lost_end_include_folder(struct partition *p)
+{
+    (void)p;
+}
+
+void lost_end_check(struct partition *p, const struct image_topic *topic)
+{
+    (void)p;
+    (void)topic;
+}
+
+void lost_end_follow(struct partition *p, const struct image_partition *now)
+{
+    (void)p;
+    (void)now;
     UNREACHABLE();
 }
 

@@ -277,6 +277,12 @@ bool plog_end_is_hidden(const struct plog *l)
     return false;
 }
 
+bool plog_folder_was_lost(const struct plog *l)
+{
+    (void)l;
+    return false;
+}
+
 int32_t plog_lost_epoch(const struct plog *l)
 {
     (void)l;

@@ -8,7 +8,7 @@ set(data_tested core/fetch_memory core/memory_held core/memory_reserve core/requ
     partition/partition_read partition/remote_log partition/remote_cache partition/remote_download partition/remote_memory partition/remote_search
     security/quota_buckets ../storage/remote_object
     partition/backup_hold partition/copy_guard partition/cursor_owners partition/mirror_access partition/partition_events partition/partition_reconcile
-    partition/in_sync partition/partition partition/partition_offsets partition/returned_disk partition/lost_end partition/partition_op partition/partition_doubles partition/trim partition/maintenance
+    partition/in_sync partition/partition partition/partition_offsets partition/returned_disk partition/partition_op partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce
     coordinators/transactions/marker_sender coordinators/transactions/txn_aborts
     security/access security/acl_index security/authorizer security/forwarding_groups sqs/sqs_sender

@@ -1,6 +1,6 @@
 /* tests/sim/returned_disk_scenario.c: the node of some sole replicas changes its disk several times, to an empty one or to one that it
  * has used before. Nodes lose power while the cluster learns of the change, and the next change may come before it has.
- * In a second scenario the disk stays, but its segment files lose their ends.
+ * In the other scenarios the disk stays, but its segment files lose their ends or their folders.
  *
  * CHECKED  A partition has every record that was acknowledged on the current disk, and none from another disk.
  *          A group that commits no leader epochs has read every record below its committed offset.
@@ -251,10 +251,23 @@ SCENARIO(sole_replicas_follow_a_disk_that_returns, SIM_FEW_SEEDS)
 
 /* A state of the segment files that they can fall back to. */
 struct saved_ends {
-    const char *dir;
+    const char *dir; /* NULL: the state before the folders existed */
     int record_count;
     int64_t offsets[PARTITIONS];
 };
+
+static void reassign(struct model *m, int replicas)
+{
+    const int first = m->stage.broker;
+
+    script_reassign(m->stage.client,
+                    &(struct script_topic){TOPIC,
+                                           PARTITIONS,
+                                           {first, (first + 1) % BROKERS, (first + 2) % BROKERS},
+                                           replicas,
+                                           {NULL}});
+    script_sleep(m->stage.client, 4 * (uint64_t)INTERRUPT_US_MAX);
+}
 
 static struct sim_disk *disk_of(const struct model *m)
 {
@@ -285,7 +298,7 @@ static struct saved_ends save_ends(struct model *m, int round)
     return saved;
 }
 
-static void lose_ends(struct model *m, const struct saved_ends *saved)
+static void restore_segments(struct model *m, const struct saved_ends *saved)
 {
     char from[ENV_PATH_BYTES];
     struct buf paths, content;
@@ -308,6 +321,15 @@ static void lose_ends(struct model *m, const struct saved_ends *saved)
     }
     buf_deinit(&paths);
     buf_deinit(&content);
+}
+
+static void lose_ends(struct model *m, const struct saved_ends *saved)
+{
+    if (saved->dir != NULL) {
+        restore_segments(m, saved);
+    } else if (sim_disk_exists(disk_of(m), TOPIC_DIR)) {
+        sim_disk_remove(disk_of(m), TOPIC_DIR);
+    }
     for (int i = saved->record_count; i < m->record_count; i++) {
         m->records[i].disk = -1;
     }
@@ -341,7 +363,14 @@ static void forget_raft_history(struct model *m)
     }
 }
 
-static void check_lost_ends(struct model *m, const struct saved_ends *saved)
+static void start_after_reassignment(struct model *m)
+{
+    reassign(m, 2 + (int)below(m, 2));
+    disk_stage_restart_with(&m->stage, 0);
+}
+
+static void check_lost_ends(struct model *m, const struct saved_ends *saved,
+                            void (*start)(struct model *))
 {
     int64_t wanted[PARTITIONS];
 
@@ -353,7 +382,7 @@ static void check_lost_ends(struct model *m, const struct saved_ends *saved)
     stop_cleanly(m);
     lose_ends(m, saved);
     forget_raft_history(m);
-    start_with_interruptions(m);
+    start(m);
     disk_stage_settle(&m->stage);
     script_sleep(m->stage.client, INTERRUPT_US_MAX);
     try_writes(m);
@@ -368,15 +397,8 @@ static void check_lost_ends(struct model *m, const struct saved_ends *saved)
 /* A partition that once had two replicas keeps using Raft. */
 static void switch_to_raft(struct model *m)
 {
-    for (int replicas = 2; replicas > 0; replicas--) {
-        script_reassign(m->stage.client,
-                        &(struct script_topic){TOPIC,
-                                               PARTITIONS,
-                                               {m->stage.broker, (m->stage.broker + 1) % BROKERS},
-                                               replicas,
-                                               {NULL}});
-        script_sleep(m->stage.client, 4 * (uint64_t)INTERRUPT_US_MAX);
-    }
+    reassign(m, 2);
+    reassign(m, 1);
 }
 
 SCENARIO(sole_replicas_recover_from_lost_ends, SIM_FEW_SEEDS)
@@ -392,7 +414,7 @@ SCENARIO(sole_replicas_recover_from_lost_ends, SIM_FEW_SEEDS)
             saved = save_ends(m, round);
             write_and_check(m);
         }
-        check_lost_ends(m, &saved);
+        check_lost_ends(m, &saved, start_with_interruptions);
         write_and_check(m);
     }
     check_restart(m);
@@ -403,6 +425,78 @@ SCENARIO(sole_replicas_recover_from_lost_ends, SIM_FEW_SEEDS)
     }
     forget_raft_history(m);
     disk_stage_restart_with(&m->stage, 1);
+    write_and_check(m);
+    disk_stage_end(&m->stage);
+}
+
+SCENARIO(sole_replicas_recover_from_lost_folders, SIM_FEW_SEEDS)
+{
+    struct model *m = model_new(run);
+
+    if (run->seed % 2 == 0) {
+        switch_to_raft(m);
+    }
+    for (int round = 0; round < CHANGES / 2; round++) {
+        check_lost_ends(m, &(struct saved_ends){0}, start_with_interruptions);
+        write_and_check(m);
+    }
+    check_restart(m);
+    disk_stage_end(&m->stage);
+}
+
+SCENARIO(a_lost_end_is_recovered_before_a_reassignment, SIM_FEW_SEEDS)
+{
+    struct model *m = model_new(run);
+
+    if (run->seed % 2 == 0) {
+        switch_to_raft(m);
+    }
+    const struct saved_ends saved = below(m, 3) == 0 ? (struct saved_ends){0} : save_ends(m, 0);
+
+    write_and_check(m);
+    check_lost_ends(m, &saved, start_after_reassignment);
+    write_and_check(m);
+    script_sleep(m->stage.client, 4 * (uint64_t)INTERRUPT_US_MAX);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        SCENARIO_CHECK(!script_replica(m->stage.client, m->stage.broker, TOPIC, p)->reassigning,
+                       "the reassignment does not finish");
+    }
+    disk_stage_end(&m->stage);
+}
+
+SCENARIO(a_lost_end_includes_the_removal_of_voters, SIM_FEW_SEEDS)
+{
+    struct model *m = model_new(run);
+    struct saved_ends saved = save_ends(m, 0);
+
+    reassign(m, 2 + (int)below(m, 2));
+    if (run->seed % 2 == 0) {
+        saved = save_ends(m, 1);
+    }
+    reassign(m, 1);
+    write_and_check(m);
+    check_lost_ends(m, &saved, start_with_interruptions);
+    write_and_check(m);
+    disk_stage_end(&m->stage);
+}
+
+/* The remaining log names its replica as the only voter, but the other two have every record. */
+SCENARIO(a_lost_end_includes_the_addition_of_voters, SIM_FEW_SEEDS)
+{
+    struct model *m = model_new(run);
+
+    switch_to_raft(m);
+    const struct saved_ends saved = save_ends(m, 0);
+
+    reassign(m, BROKERS);
+    write_and_check(m);
+    stop_cleanly(m);
+    restore_segments(m, &saved);
+    forget_raft_history(m);
+    start_with_interruptions(m);
+    script_sleep(m->stage.client, 4 * (uint64_t)INTERRUPT_US_MAX);
+    write_and_check(m);
+    reassign(m, 1);
     write_and_check(m);
     disk_stage_end(&m->stage);
 }
