@@ -26,6 +26,7 @@
 #include "broker/image/cluster_identity.h"
 #include "broker/image/leaders.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/image/provisional.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/replica/copy_nonce.h"
 #include "broker/replica/replica_id.h"
@@ -106,15 +107,21 @@ static bool is_redundant(const struct metadata *m, const struct image_topic *top
            replica_node(p->takeover.replica_id) != broker;
 }
 
-/* An older copy of the holder would carry out a forced recovery a second time. */
-static void withdraw_grant(struct metadata *m, const struct image_topic *topic, int32_t partition,
-                           int32_t broker)
+/* Keeps a replica that may be an older copy from leading alone. The holder of a grant would carry out a forced recovery a second time.
+ * A sole replica that is being reassigned would serve as the only initial member, as long as the leader epoch is 0 (name_replicas() in
+ * broker/partition/partition.c). It gets no automatic recovery, because its new replicas may be ahead. */
+static void fence_copy(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                       int32_t broker)
 {
     struct image_partition now = topic->partitions[partition];
+    const int32_t sole = provisional_sole_original(&now);
+    const bool is_initial = now.leader_epoch == 0 && sole >= 0 && now.replicas[sole] == broker;
+    const bool has_grant = takeover_is_assigned(&now, now.takeover.replica_id) &&
+                           replica_node(now.takeover.replica_id) == broker;
 
-    if (now.replica_count > 1 && takeover_is_assigned(&now, now.takeover.replica_id) &&
-        replica_node(now.takeover.replica_id) == broker) {
-        now.takeover.replica_id = 0;
+    if (now.replica_count > 1 && (is_initial || has_grant)) {
+        now.leader_epoch += is_initial;
+        now.takeover.replica_id = has_grant ? 0 : now.takeover.replica_id;
         metadata_put_partition_change(m, topic, partition, &now);
     }
 }
@@ -131,7 +138,7 @@ static void renew_replicas(struct metadata *m, int32_t broker, bool keeps_disks)
             if (!keeps_disks || is_redundant(m, topic, j, broker)) {
                 renew_replica(m, topic, j, broker, true);
             } else {
-                withdraw_grant(m, topic, j, broker);
+                fence_copy(m, topic, j, broker);
             }
         }
     }

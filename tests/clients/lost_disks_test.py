@@ -333,6 +333,32 @@ def the_only_copy_outlives_the_metadata_disk():
             assert_has_records(cluster, kept)
 
 
+def an_older_copy_of_a_sole_replica_that_is_reassigned_needs_a_recovery():
+    cluster = Cluster()
+    node, other = cluster.members[:2]
+    use(node, "a")
+    node.set(f"metadata.log.dir={node.data}/data")
+    with cluster:
+        create_on(node, [1])
+        append_to_all(cluster)
+        copy_disk(node)
+        append_to_all(cluster)
+        read_as_group(cluster)
+        node.stop()
+        reassign(other, [1, 2, 3])
+        node.set(f"metadata.log.dir={node.data}/new")
+        replace_home(node, "older")
+
+        def is_recovered():
+            attempt(other.at, "partition", "recover", "t", "--yes")
+            return not is_reassigning(other)
+
+        until(is_recovered)
+        append_to_all(cluster)
+        assert cluster_ends(cluster) == [6] * PARTITIONS
+        assert read_as_group(cluster) == 3 * PARTITIONS
+
+
 def an_older_copy_beside_a_new_metadata_disk_does_not_vote(at_first, replicas):
     """Only the unmounted disk of node 3 still has the records."""
     cluster = Cluster()
@@ -450,6 +476,7 @@ def main():
     tests.test(the_only_copy_outlives_the_metadata_disk)
     for at_first, replicas in ([1, 3], [1, 3]), ([1, 2, 3], [1, 2, 3]), ([1], [1, 2, 3]):
         tests.test(an_older_copy_beside_a_new_metadata_disk_does_not_vote, at_first, replicas)
+    tests.test(an_older_copy_of_a_sole_replica_that_is_reassigned_needs_a_recovery)
     tests.test(a_recovery_prefers_an_offline_disk_to_an_unfinished_copy)
     tests.end()
 
