@@ -269,14 +269,15 @@ static bool leads_for_another(const struct raft_group *g)
     return g->orders.term != 0 && configurations_of(g, known, index) > 0 && known[0].count > 1;
 }
 
-/* True if the log names this replica as its only voter, but its lost end may have added others. */
-static bool may_lack_voters(const struct raft_group *g)
+/* True if a log that names no other voter must wait for a leader or a forced recovery. Its lost end may have added voters, and
+ * only a forced recovery gives up a corrupt end. */
+static bool cannot_lead_alone(const struct raft_group *g)
 {
     struct raft_configuration known[2] = {0};
     uint64_t index[2];
 
-    return !g->config.persists_commit && g->config.node_count > 1 && plog_end_was_lost(g->log) &&
-           configurations_of(g, known, index) > 0 && is_only_voter(g, &known[0]);
+    return !g->config.persists_commit && (g->config.node_count > 1 || plog_end_is_hidden(g->log)) &&
+           (configurations_of(g, known, index) == 0 || is_only_voter(g, &known[0]));
 }
 
 static bool lacks_note(const struct raft_group *g)
@@ -400,7 +401,7 @@ void raft_group_begin(struct raft_group *g)
                  "without it, or run `weir partition recover` to use the other replica");
     } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
         e = become_replica(g);
-    } else if (!g->damaged && lacks_entries(g) && (others_suffice(g) || may_lack_voters(g))) {
+    } else if (!g->damaged && lacks_entries(g) && (others_suffice(g) || cannot_lead_alone(g))) {
         e = note_damage(g);
     } else if (g->note_due) {
         e = raft_group_save_hard_state(g, &g->note_ticket);

@@ -539,7 +539,8 @@ static enum err open_steps(struct opening *o)
         TRY(load_checkpoint(o));
     }
     TRY(take_reset(o));
-    l->folder_lost = !o->there && opening_name_count(o) == 0 && witness_is_there(o->env, o->dir);
+    l->folder_lost = !o->there && opening_name_count(o) == 0 && !o->has_lost_end_file &&
+                     witness_is_there(o->env, o->dir);
     note_control(o);
     if (o->entries != NULL) {
         TRY(plog_redo(l, o->entries, o->dir, &o->floor));

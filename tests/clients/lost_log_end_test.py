@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ask import Client, patiently
 from batch import batch, crc32c, record
-from cli import Running, command, rows, weir
+from cli import Running, attempt, command, rows, weir
 from cluster import Cluster, create, kill, on_leader
 from lost_disks_test import create_on, is_reassigning, reassign
 from metrics import numbers
@@ -95,10 +95,41 @@ def a_removed_folder_is_reported_after_a_crash():
         leader_epoch(node)
         kill([node])
         node.end(signal.SIGKILL)
-        shutil.rmtree(Path(node.data, "data/topics/t"))
+        shutil.rmtree(next(Path(node.data).glob("**/topics/t")))
         node.start()
         assert "topic=t partition=0 end_offset=0" in node.log_of_this_start()
         assert leader_epoch(node) > 10000
+
+
+def a_recovered_folder_is_not_lost_again():
+    """Its vote is only in the journal when the node is killed."""
+    with Cluster() as cluster:
+        node = cluster.members[0]
+        create_on(node, [1])
+        leader_epoch(node)
+        node.stop()
+        shutil.rmtree(next(Path(node.data).glob("**/topics/t")))
+        node.start()
+        reassign(node, [1, 2, 3])
+        until(lambda: not is_reassigning(node))
+        cluster.members[1].stop()
+        kill([node])
+        on_leader(cluster, lambda client: client.produce("t", 0, batch()))
+
+
+def a_sole_voter_with_a_corrupt_end_can_be_recovered():
+    with Cluster() as cluster:
+        node = cluster.members[0]
+        create_on(node, [1, 2])
+        reassign(node, [1])
+        until(lambda: not is_reassigning(node))
+        kill([node])
+        leader_epoch(node)
+        node.end(signal.SIGKILL)
+        shutil.rmtree(next(Path(node.data).glob("**/topics/t")))
+        node.start()
+        until(lambda: "recovered" in attempt(node.at, "partition", "recover", "t", "--yes", "-o", "json").stdout)
+        assert leader_epoch(node) >= 10000
 
 
 def a_hole_before_the_journaled_records_is_reported():
@@ -200,4 +231,6 @@ tests.test(a_lost_epoch_is_not_used_again)
 tests.test(a_lost_end_is_reported_until_the_next_startup)
 tests.test(a_removed_folder_is_reported_after_a_crash)
 tests.test(a_hole_before_the_journaled_records_is_reported)
+tests.test(a_recovered_folder_is_not_lost_again)
+tests.test(a_sole_voter_with_a_corrupt_end_can_be_recovered)
 tests.end()
