@@ -262,6 +262,7 @@ static void remove_file(const struct plog *l, const char *name)
     plog_dir(l, dir);
     (void)snprintf(path, sizeof(path), "%.1000s/%s", dir, name);
     CHECK_OK(env_unlink(l->store->env, path));
+    CHECK_OK(env_sync_dir(l->store->env, dir)); /* or a power failure may bring it back */
 }
 
 /* A power loss during direct writes can leave this state. */

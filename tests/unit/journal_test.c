@@ -97,7 +97,14 @@ TEST(a_file_header_is_whole_or_not_there)
     CHECK_ERR(journal_file_header_read((struct bytes){block, sizeof(block)}, &got), ERR_NOT_FOUND);
     journal_file_header_write(block, &h);
     CHECK_OK(journal_file_header_read((struct bytes){block, sizeof(block)}, &got));
-    CHECK_EQ(memcmp(&h, &got, sizeof(h)), 0);
+    CHECK_EQ(got.incarnation, h.incarnation);
+    CHECK_EQ(got.core, h.core);
+    CHECK_EQ(got.number, h.number);
+    CHECK_EQ(got.generation, h.generation);
+    CHECK_EQ(got.first_sequence, h.first_sequence);
+    CHECK_EQ(got.durable_before, h.durable_before);
+    CHECK_EQ(got.live_from, h.live_from);
+    CHECK_EQ(got.salt, h.salt);
     for (int i = 0; i < 72; i++) {
         block[i] ^= 4;
         CHECK(journal_file_header_read((struct bytes){block, sizeof(block)}, &got) != OK);
