@@ -7,13 +7,19 @@
  *          While a broker runs, the last batch of a log may be torn, and files go between the listing and their turn.
  * EPOCHS   The checksum does not cover the leader epoch. As in the broker, it must be the one that the log's checkpoint records
  *          for the offset; past the checkpoint, or without one, it must not decrease.
+ * LOSS     Each segment that the checkpoint lists must exist and have at least the listed size. The size of a compacted file is not
+ *          compared, because the checkpoint may be older. This needs a clean shutdown. Otherwise a journal may hold the missing
+ *          bytes, a truncation or a new log start, or the folder of a deleted topic may be partly removed.
  * OWNER    One thread. Progress goes to standard error when that is a terminal, after a second.
  */
 #include "tools/cli/cli_internal.h"
 
+#include "base/sort.h"
 #include "broker/cluster/copied_directory.h"
 #include "storage/move/move_folder.h"
 #include "storage/recovery/checkpoint.h"
+#include "storage/rollback_guard.h"
+#include "storage/segment.h"
 #include "tools/records/segment_file.h"
 
 #include <stdio.h>
@@ -32,7 +38,7 @@ struct verify {
     struct cli *cli;
     struct cli_table *table;
     int64_t files, bytes, bad;
-    int64_t journals; /* files of a journal: records on their way into segments */
+    bool is_any_unclean; /* some records may not be in the segments yet */
     uint64_t began_us, shown_us;
     bool shown;
     int exit;
@@ -40,13 +46,15 @@ struct verify {
     /* of the file at hand */
     struct segment_file file;
     const char *path;
-    int64_t expected; /* offset; -1: any */
-    int32_t epoch;    /* of the last good batch; -1: none */
+    int64_t expected;    /* offset; -1: any */
+    int32_t epoch;       /* of the last good batch; -1: none */
+    uint64_t data_bytes; /* its size without unwritten space at the end */
     bool ours;
 
     /* of its folder */
     char checkpoint_path[ENV_PATH_BYTES];
     struct checkpoint checkpoint; /* zeroes: there is none that verifies */
+    bool was_unclean;             /* when the checkpoint was read */
 };
 
 /* ---- telling ---- */
@@ -78,7 +86,49 @@ static void add_bad(struct verify *v, uint64_t position, uint64_t bytes, const c
     cli_cell(v->table, bytes_of(what));
 }
 
-/* ---- leader epochs ---- */
+/* ---- the checkpoint ---- */
+
+static bool ends_in(const char *path, struct bytes end)
+{
+    return strlen(path) > end.len && bytes_ends_with(bytes_of(path), end);
+}
+
+static bool is_journal(const char *name)
+{
+    return ends_in(name, BYTES(".journal")) && strcmp(name, ROLLBACK_GUARD_NAME) != 0;
+}
+
+static bool is_reserve(const char *name)
+{
+    return bytes_starts_with(bytes_of(name), BYTES("reserve-"));
+}
+
+/* True if this folder of the checkpoint's data directory has a matching file, or is unreadable. */
+static bool may_have_file(const struct verify *v, const char *folder,
+                          bool (*matches)(const char *name))
+{
+    char path[ENV_PATH_BYTES];
+    struct buf names;
+
+    (void)snprintf(path, sizeof(path), "%.*s../../../%s",
+                   (int)(strlen(v->checkpoint_path) - strlen("checkpoint")), v->checkpoint_path,
+                   folder);
+    buf_init(&names, NAMES_BYTES_MAX);
+    const enum err e = env_list(v->cli->env, path, &names);
+    bool found = e != OK && e != ERR_NOT_FOUND && e != ERR_USAGE;
+
+    for (size_t at = 0; !found && at < names.len; at += strlen((const char *)names.at + at) + 1) {
+        found = matches((const char *)names.at + at);
+    }
+    buf_deinit(&names);
+    return found;
+}
+
+/* True if the node is running or has crashed. An idle node may have no journal, and a full disk has no reserve. */
+static bool is_unclean(const struct verify *v)
+{
+    return may_have_file(v, "journal", is_journal) || may_have_file(v, ".", is_reserve);
+}
 
 static enum err read_whole(struct env *env, const char *path, struct buf *out)
 {
@@ -93,19 +143,21 @@ static enum err read_whole(struct env *env, const char *path, struct buf *out)
     return e;
 }
 
-/* The checkpoint beside this segment. The broker rebuilds one that is missing or corrupt, so neither is a fault. */
-static void load_checkpoint(struct verify *v, const char *segment_path)
+/* The checkpoint in the folder of this file. The broker rebuilds one that is missing or corrupt, so neither is a fault. */
+static void load_checkpoint(struct verify *v, const char *file)
 {
-    const char *slash = strrchr(segment_path, '/');
+    const char *slash = strrchr(file, '/');
     char path[ENV_PATH_BYTES];
     struct buf bytes;
 
     (void)snprintf(path, sizeof(path), "%.*scheckpoint",
-                   slash == NULL ? 0 : (int)(slash + 1 - segment_path), segment_path);
+                   slash == NULL ? 0 : (int)(slash + 1 - file), file);
     if (strcmp(path, v->checkpoint_path) == 0) {
         return;
     }
     memcpy(v->checkpoint_path, path, sizeof(path));
+    v->was_unclean = is_unclean(v);
+    v->is_any_unclean |= v->was_unclean;
     checkpoint_deinit(&v->checkpoint);
     buf_init(&bytes, CHECKPOINT_BYTES_MAX);
     if (read_whole(v->cli->env, path, &bytes) != OK ||
@@ -131,6 +183,70 @@ static bool epoch_fits(const struct verify *v, const struct batch_header *h)
         return h->leader_epoch == c->epochs[i - 1].epoch;
     }
     return h->leader_epoch >= MAX(v->epoch, i > 0 ? c->epochs[i - 1].epoch : 0);
+}
+
+/* ---- lost records ---- */
+
+/* True if the files must have segment `i` of the checkpoint. A broker may have started since the checkpoint was read. */
+static bool is_required(const struct verify *v, uint32_t i)
+{
+    const struct checkpoint *c = &v->checkpoint;
+    const bool is_expired =
+        i + 1 < c->segment_count && c->segments[i + 1].base_offset <= c->start_offset;
+
+    return !is_expired && c->segments[i].bytes > 0 && !v->was_unclean && !is_unclean(v);
+}
+
+static void check_size(struct verify *v)
+{
+    const struct checkpoint *c = &v->checkpoint;
+    const char *slash = strrchr(v->path, '/');
+    struct segment_name name;
+
+    if (segment_parse_name(slash == NULL ? v->path : slash + 1, ".log", &name) != OK ||
+        name.end != 0) {
+        return;
+    }
+    const uint32_t i = LOWER_BOUND(k, c->segment_count, c->segments[k].base_offset < name.base);
+
+    if (i < c->segment_count && c->segments[i].base_offset == name.base &&
+        v->data_bytes < c->segments[i].bytes && is_required(v, i)) {
+        add_bad(v, v->data_bytes, c->segments[i].bytes - v->data_bytes, "end of file is missing");
+    }
+}
+
+/* `names` is the sorted listing of the folder. A compacted file replaces all segments that begin in its range. */
+static void check_missing_files(struct verify *v, const char *folder, const struct buf *names)
+{
+    const struct checkpoint *c = &v->checkpoint;
+    char path[ENV_PATH_BYTES];
+    int64_t covered = -1; /* the highest base offset that the names before `at` account for */
+    size_t at = 0;
+
+    for (uint32_t i = 0; i < c->segment_count; i++) {
+        const int64_t base = c->segments[i].base_offset;
+
+        for (; at < names->len; at += strlen((const char *)names->at + at) + 1) {
+            struct segment_name name;
+
+            if (segment_parse_name((const char *)names->at + at, ".log", &name) != OK) {
+                continue;
+            }
+            if (name.base > MAX(base, c->start_offset)) {
+                break;
+            }
+            const int64_t last = name.end == 0 ? name.base : name.end - 1;
+
+            covered = MAX(covered, last);
+        }
+        if (base > covered && is_required(v, i)) {
+            segment_path(folder, &(struct segment_name){.base = base}, ".log", path);
+            v->path = path;
+            v->expected = base;
+            add_bad(v, 0, c->segments[i].bytes, "file is missing");
+            v->path = NULL;
+        }
+    }
 }
 
 /* ---- one file ---- */
@@ -167,6 +283,7 @@ static enum err skip_bad(struct verify *v, enum err fault, uint64_t *position)
 
     TRY(segment_file_is_zero(&v->file, *position, &zero));
     if (zero) {
+        v->data_bytes = *position;
         *position = v->file.size;
         return OK;
     }
@@ -185,6 +302,7 @@ static enum err check_batches(struct verify *v)
     for (;;) {
         enum err e = segment_file_batch(&v->file, position, &batch);
         if (e == ERR_NOT_FOUND) {
+            check_size(v);
             return OK;
         }
         if (e == ERR_CORRUPT || e == ERR_AGAIN || e == ERR_MALFORMED) {
@@ -245,6 +363,7 @@ static void check_file(struct verify *v, const char *path, bool named)
         load_checkpoint(v, path);
         v->files++;
         v->bytes += (int64_t)v->file.size;
+        v->data_bytes = v->file.size;
         e = check_batches(v);
         segment_file_close(&v->file);
     }
@@ -255,11 +374,6 @@ static void check_file(struct verify *v, const char *path, bool named)
 }
 
 /* ---- folders ---- */
-
-static bool ends_in(const char *path, struct bytes end)
-{
-    return strlen(path) > end.len && bytes_ends_with(bytes_of(path), end);
-}
 
 static void check_copy(struct verify *v, const char *path)
 {
@@ -284,7 +398,7 @@ static void check_path(struct verify *v, const char *path, int depth, bool named
         } else if (named || ends_in(path, BYTES(".log"))) {
             check_file(v, path, named);
         }
-        v->journals += ends_in(path, BYTES(".journal"));
+        v->is_any_unclean |= ends_in(path, BYTES(".journal"));
         return;
     }
     bool is_data_directory = false;
@@ -300,6 +414,10 @@ static void check_path(struct verify *v, const char *path, int depth, bool named
         }
         if (n < (int)sizeof(below) && depth < DEPTH_MAX) {
             check_path(v, below, depth + 1, false);
+            if (strcmp(name, "checkpoint") == 0) {
+                load_checkpoint(v, below);
+                check_missing_files(v, path, &names);
+            }
         } else {
             v->exit = cli_fail(v->cli, CLI_PARTLY, "%s/%s: too deep", path, name);
         }
@@ -336,10 +454,11 @@ int command_log_verify(struct cli *c)
     (void)fprintf(c->format == CLI_TABLE ? stdout : stderr,
                   "%" PRId64 " segments, %.1f MiB, %" PRId64 " bad\n", v.files,
                   (double)v.bytes / bytes_per_mib, v.bad);
-    if (v.journals > 0) {
+    if (v.is_any_unclean) {
         (void)fprintf(stderr,
-                      "Records that are only in the journal were not checked. Stop the broker to "
-                      "check all records.\n");
+                      "Records that are only in the journal were not checked, and missing records "
+                      "may go unreported. "
+                      "Stop the broker cleanly to check all records.\n");
     }
     return v.bad > 0 ? CLI_CHECK : v.exit != CLI_OK ? v.exit : exit;
 }
