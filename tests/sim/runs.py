@@ -80,6 +80,8 @@ def parts(build):
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", 1, options)], ["promoted"])
     options = "--without", "all", "--with", "log_dirs,metadata_disk,kills,restarts,transactions"
     yield from draw_all(build, [Run("weir_sim", "everything_at_once", seed, options) for seed in (1, 2, 3)], ["metadata_disk_lost_in_faults"])
+    options = "--without", "all", "--with", "bit_flips,lost_end,lost_end_raft,kills,power_losses,splits"
+    yield from draw_all(build, [Run("weir_sim", "everything_at_once", seed, options) for seed in (1, 2, 3)], ["lost_end_recovered_in_faults"])
 
 
 def planted(build):

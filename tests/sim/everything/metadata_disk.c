@@ -8,7 +8,6 @@
  */
 #include "broker/core/directories.h"
 #include "broker/image/features.h"
-#include "schema/alter_partition_reassignments.h"
 #include "tests/sim/draws.h"
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/script_log_dirs.h"
@@ -179,27 +178,6 @@ static void follow_recovery(struct world *w, struct metadata_disk *d)
     }
 }
 
-static void try_replicate(struct world *w, struct metadata_disk *d)
-{
-    struct alter_partition_reassignments_request_partition partition = {
-        .replicas = int32_array_new(&w->scratch, w->replicas)};
-    struct alter_partition_reassignments_request_topic topic = {.name = BYTES(SOLE_TOPIC),
-                                                                .partitions = {&partition, 1}};
-    struct alter_partition_reassignments_request rq;
-    struct alter_partition_reassignments_response rs;
-
-    alter_partition_reassignments_request_init(&rq);
-    rq.topics = (struct alter_partition_reassignments_request_topics){&topic, 1};
-    for (int32_t i = 0; i < w->replicas; i++) {
-        partition.replicas.at[i] = (d->broker + i) % w->cluster.count;
-    }
-    if (script_try(w->admin, world_any_broker(w), API_ALTER_PARTITION_REASSIGNMENTS, &rq, &rs) &&
-        rs.error_code == KAFKA_NONE &&
-        rs.responses.at[0].partitions.at[0].error_code == KAFKA_NONE) {
-        d->phase = DONE;
-    }
-}
-
 /* ---- the part ---- */
 
 static void set_up(struct world *w, void *state)
@@ -234,8 +212,8 @@ static void act(struct world *w, void *state)
         try_replace(w, d);
     } else if (d->phase == RECOVERING) {
         follow_recovery(w, d);
-    } else if (d->phase == REPLICATING) {
-        try_replicate(w, d);
+    } else if (d->phase == REPLICATING && replicas_try_replicate_sole(w, d->broker)) {
+        d->phase = DONE;
     }
 }
 

@@ -6,7 +6,7 @@
 
 extern const struct part tenants_part;
 extern const struct part many_nodes_part, many_cores_part, balancer_part, voters_part;
-extern const struct part backup_part, log_dirs_part, metadata_disk_part;
+extern const struct part backup_part, log_dirs_part, metadata_disk_part, lost_end_part;
 extern const struct part settings_part, levels_part, logins_part, switches_part, stream_part,
     idle_part, compaction_part, retention_part, tiering_part, transactions_part, streams_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
@@ -103,6 +103,10 @@ const struct part_row part_rows[] = {
     /* The balancer would move its sole replica, and a clock jump would time its transactions out. */
     {.name = "metadata_disk",  .percent = 50,  .part = &metadata_disk_part, .needs = "log_dirs",
      .excludes = "level_0,clock_jumps,balancer"},
+    /* It uses the same topic as metadata_disk. A clock jump could expire its records and its group. The leader epoch jumps
+     * before the recovery is recorded, which histories.c accepts only with bit_flips. */
+    {.name = "lost_end",       .percent = 35,  .part = &lost_end_part, .needs = "bit_flips",
+     .excludes = "level_0,clock_jumps,balancer,metadata_disk"},
     {.name = "blackout",       .percent = 20}, /* after the first convergence */
 
     /* Checks of the whole cluster */

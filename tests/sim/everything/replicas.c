@@ -8,6 +8,7 @@
 
 #include "broker/controller/readiness.h"
 #include "broker/core/node.h"
+#include "schema/alter_partition_reassignments.h"
 #include "storage/scrub.h"
 
 enum {
@@ -187,6 +188,25 @@ bool replicas_are_redundant(struct world *w)
 bool replicas_are_redundant_except_sole(struct world *w)
 {
     return first_flaw(w, REDUNDANT_EXCEPT_SOLE) == NULL;
+}
+
+bool replicas_try_replicate_sole(struct world *w, int broker)
+{
+    struct alter_partition_reassignments_request_partition partition = {
+        .replicas = int32_array_new(&w->scratch, w->replicas)};
+    struct alter_partition_reassignments_request_topic topic = {.name = BYTES(SOLE_TOPIC),
+                                                                .partitions = {&partition, 1}};
+    struct alter_partition_reassignments_request rq;
+    struct alter_partition_reassignments_response rs;
+
+    alter_partition_reassignments_request_init(&rq);
+    rq.topics = (struct alter_partition_reassignments_request_topics){&topic, 1};
+    for (int32_t i = 0; i < w->replicas; i++) {
+        partition.replicas.at[i] = (broker + i) % w->cluster.count;
+    }
+    return script_try(w->admin, world_any_broker(w), API_ALTER_PARTITION_REASSIGNMENTS, &rq, &rs) &&
+           rs.error_code == KAFKA_NONE &&
+           rs.responses.at[0].partitions.at[0].error_code == KAFKA_NONE;
 }
 
 static const char *first_unready(struct world *w)

@@ -3,7 +3,7 @@
 
 #include "tests/sim/everything/world.h"
 
-/* The only topic that has a single replica for a while. Only metadata_disk.c may reassign it. */
+/* The only topic that has a single replica for a while. Only its creator, metadata_disk.c or lost_end.c, may reassign it. */
 #define SOLE_TOPIC "sole"
 
 /* Returns the newest image of any running broker, or NULL if none runs. Valid until the simulation runs again. */
@@ -18,5 +18,7 @@ const struct partition *replicas_leader(const struct world *w, const char *topic
 bool replicas_are_redundant(struct world *w);
 /* The same, but SOLE_TOPIC may have a single replica. */
 bool replicas_are_redundant_except_sole(struct world *w);
+/* Requests more replicas for SOLE_TOPIC, which is on this broker. Returns true if the controller has accepted that. */
+bool replicas_try_replicate_sole(struct world *w, int broker);
 /* Use without faults. Waits until replicas_are_redundant() and every node is ready. */
 void replicas_await_ready(struct world *w);
