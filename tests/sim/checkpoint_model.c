@@ -429,7 +429,8 @@ static void check_jobs(struct checkpoint_model *m, const struct taken *t, int32_
                                  !waits_for_key(&s, job, &m->arena);
         const bool has_letter =
             letter > 0 && dead != NULL && letter <= dead->partitions->end_offset;
-        const bool is_passed = job->offset < (s.position.order == BANDS_PLAIN
+        const bool is_passed = offset_set_has(&s.spans.ahead, job->offset) ||
+                               job->offset < (s.position.order == BANDS_PLAIN
                                                   ? yielded_end(&s)
                                                   : jobs->partitions[partition].end_offset);
 

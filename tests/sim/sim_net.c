@@ -402,11 +402,27 @@ static void pipe_ack(struct sim_connection *c, int side)
     }
 }
 
+/* A sender with a full window keeps probing it, and so learns of a reset that was lost. */
+static void probe_window(struct sim_connection *c, int side)
+{
+    const struct sim_pipe *p = &c->pipes[side];
+    const bool is_closed =
+        c->ends[!side].state == SIM_END_CLOSED || c->ends[!side].state == SIM_END_GONE;
+
+    if (is_closed && c->ends[side].state == SIM_END_OPEN && p->delivered > 0 &&
+        p->delivered == p->cap && list_empty(&c->resets) && sim_way_is_open(c, side) &&
+        sim_way_is_open(c, !side)) {
+        sim_reset_send(c, !side);
+    }
+}
+
 void sim_net_acks_release(struct sim *s)
 {
     list_for_each (&s->connections, l) {
-        pipe_ack(CONTAINER_OF(l, struct sim_connection, link), 0);
-        pipe_ack(CONTAINER_OF(l, struct sim_connection, link), 1);
+        for (int side = 0; side < 2; side++) {
+            pipe_ack(CONTAINER_OF(l, struct sim_connection, link), side);
+            probe_window(CONTAINER_OF(l, struct sim_connection, link), side);
+        }
     }
 }
 
