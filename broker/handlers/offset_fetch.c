@@ -6,6 +6,7 @@
  */
 #include "schema/offset_fetch.h"
 #include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/missed_recovery.h"
 #include "broker/coordinators/replay_starts.h"
 #include "broker/handlers/handler.h"
 
@@ -91,6 +92,11 @@ static enum kafka_error authorize(struct coordinator_request *r)
     return error;
 }
 
+static void complete_response(struct coordinator_request *r)
+{
+    missed_recovery_check(r, replay_starts_fill);
+}
+
 void handle_offset_fetch(struct request *rq, const struct offset_fetch_request *in,
                          struct offset_fetch_response *out)
 {
@@ -107,6 +113,6 @@ void handle_offset_fetch(struct request *rq, const struct offset_fetch_request *
     r->key_of = group_of_offset_fetch;
     r->refuse = refuse_offset_fetch;
     r->authorize = authorize;
-    r->done = replay_starts_fill;
+    r->done = complete_response;
     coordinator_request_start(r);
 }

@@ -6,8 +6,6 @@
  * CHECKED  The partition accepts writes again without an operator. It has every kept or newly acknowledged record, and no lost one.
  *          The group, which commits no leader epochs, skips no new record and repeats no kept one.
  *          The leader epoch never decreases, and is higher after the loss.
- * LIMITS   A coordinator whose metadata lacks the recovery still returns the old offset, so the consumer waits for that metadata.
- *          `--with lost_end_stale_offsets` turns the wait off, and then some seeds fail.
  */
 #include "broker/core/directories.h"
 #include "broker/image/features.h"
@@ -35,13 +33,12 @@ enum {
 
 struct lost_end {
     enum { OFF, AWAITING_LOSS, RECOVERING, CONSUMING, REPLICATING, DONE } phase;
-    bool uses_raft, asks_stale_coordinators;
+    bool uses_raft;
     int broker;
     struct plog_key key;
     struct script_client *client;
-    int64_t kept;              /* the offsets from here to OLD_RECORDS are lost */
-    int64_t read_end;          /* the group has read the log's records below this offset */
-    int64_t recovered_version; /* of the metadata, after the first new record */
+    int64_t kept;     /* the offsets from here to OLD_RECORDS are lost */
+    int64_t read_end; /* the group has read the log's records below this offset */
     int32_t epoch_min;
     int sent;
     int64_t offsets[RECORDS_MAX]; /* by the record's value; -1: lost or not acknowledged */
@@ -93,26 +90,13 @@ static int try_coordinator(struct world *w, struct lost_end *e)
     return script_try_coordinator(e->client, world_any_broker(w), GROUP);
 }
 
-static bool knows_recovery(const struct world *w, const struct lost_end *e, int broker)
-{
-    const struct node *n = broker < 0 ? NULL : w->cluster.brokers[broker].node;
-
-    for (int i = 0; n != NULL && i < n->core_count; i++) {
-        if (image_version(node_core(n, i)->image) < e->recovered_version) {
-            return false;
-        }
-    }
-    return n != NULL;
-}
-
 /* Acts as a new consumer of the group. Returns true if it has committed an offset after a new record. */
 static bool try_consume(struct world *w, struct lost_end *e)
 {
     struct script_reader r = {.topic = SOLE_TOPIC, .take = take, .context = e};
     const int coordinator = try_coordinator(w, e);
 
-    if ((!e->asks_stale_coordinators && !knows_recovery(w, e, coordinator)) ||
-        !script_try_load_offset(e->client, coordinator, GROUP, &r)) {
+    if (!script_try_load_offset(e->client, coordinator, GROUP, &r)) {
         return false;
     }
     SCENARIO_CHECK(r.next <= e->read_end,
@@ -240,7 +224,6 @@ static void draw(struct world *w, void *state)
     struct lost_end *e = state;
 
     e->uses_raft = world_option(w, "lost_end_raft", 50);
-    e->asks_stale_coordinators = world_option(w, "lost_end_stale_offsets", 0);
     e->kept = world_pick(w, "lost_end_kept", 0, 1, 2, OLD_RECORDS - 1);
 }
 
@@ -295,8 +278,7 @@ static void act(struct world *w, void *state)
 
     if (e->phase == AWAITING_LOSS) {
         try_stop(w, e);
-    } else if (e->phase == RECOVERING && try_write(w, e) && world_is_up(w, e->broker)) {
-        e->recovered_version = image_version(replicas_image(w));
+    } else if (e->phase == RECOVERING && try_write(w, e)) {
         e->phase = CONSUMING;
         if (w->nemesis != NULL) {
             draw_note(w->run, "lost_end_recovered_in_faults");

@@ -267,6 +267,9 @@ void group_offset_fetch(struct groups *g, struct coordinator_call *c)
                               .id = id,
                               .stable = in->require_stable};
 
+    if (c->image_version == 0 || image_version(groups_image(g)) < c->image_version) {
+        c->image_version = image_version(groups_image(g));
+    }
     if (old) {
         struct offset_fetch_request_group one = group_of_old(c->arena, in);
         struct offset_fetch_response_group answer = {0};
