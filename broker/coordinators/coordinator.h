@@ -82,7 +82,8 @@ struct coordinator_call {
     struct share_work *share_work; /* of operations on share groups */
     /* Set by StreamsGroupHeartbeat: internal topics for the request to create, in `arena`. NULL: none. */
     struct create_topics_request *missing_topics;
-    int64_t image_version; /* set by OffsetFetch: the oldest metadata that a coordinator used */
+    /* Set by OffsetFetch for missed_recovery.h: the oldest metadata used, and the sum of the forced terms of offsets without an epoch. */
+    int64_t image_version, forced_terms;
     /* Makes `out` an answer that says nothing but this error. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
     void (*answer)(struct coordinator_call *c);

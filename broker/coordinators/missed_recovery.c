@@ -5,6 +5,7 @@
 #include "broker/coordinators/missed_recovery.h"
 
 #include "broker/calls/metadata_sync.h"
+#include "broker/coordinators/groups/offsets/offsets_rewind.h"
 #include "broker/image/leaders.h"
 #include "broker/image/provisional.h"
 #include "broker/peers/peers.h"
@@ -14,11 +15,11 @@
 
 enum { WAIT_US = 1500 * US_PER_MS };
 
-/* The reasons to distrust an offset, as bits. */
-enum {
-    DOUBT_SOLE = 1,     /* a quick restart can be a recovery */
-    DOUBT_LEADER = 2,   /* the partition looks offline or recovered */
-    DOUBT_OUTDATED = 4, /* it was recovered, and the coordinator used older metadata */
+/* About the partitions whose offsets have no leader epoch. */
+struct doubts {
+    bool has_sole; /* a quick restart can be a recovery */
+    bool looks_recovered;
+    int64_t forced_terms; /* their sum, which every recovery raises */
 };
 
 struct recovery_check {
@@ -46,28 +47,22 @@ static bool looks_recovered(const struct core *c, const struct image_topic *t, i
     return 2 * alive <= p->replica_count || provisional_sole_original(p) >= 0;
 }
 
-static int doubts_of(const struct coordinator_request *r, const struct image_topic *t,
-                     int32_t partition)
+static void add_partition(struct doubts *d, const struct core *c, const struct image_topic *t,
+                          int32_t partition)
 {
-    if (t == NULL || partition < 0 || partition >= t->partition_count) {
-        return 0;
+    if (t != NULL && partition >= 0 && partition < t->partition_count) {
+        d->has_sole |= provisional_sole_original(&t->partitions[partition]) >= 0;
+        d->looks_recovered |= looks_recovered(c, t, partition);
+        d->forced_terms += t->partitions[partition].takeover.forced_term;
     }
-    const struct core *c = r->rq->core;
-    const struct image_partition *p = &t->partitions[partition];
-    const bool is_outdated =
-        p->takeover.forced_term > 0 && r->call.image_version < image_version(c->image);
-
-    return (provisional_sole_original(p) >= 0 ? DOUBT_SOLE : 0) |
-           (looks_recovered(c, t, partition) ? DOUBT_LEADER : 0) |
-           (is_outdated ? DOUBT_OUTDATED : 0);
 }
 
 /* For the versions that name one group. */
-static int doubts_of_only_group(const struct coordinator_request *r)
+static struct doubts doubts_of_only_group(const struct coordinator_request *r)
 {
     const struct offset_fetch_request *in = r->call.in;
     const struct offset_fetch_response *out = r->call.out;
-    int doubts = 0;
+    struct doubts doubts = {0};
 
     for (int32_t i = 0; in->topics.len > 0 && i < out->topics.len; i++) {
         const struct offset_fetch_response_topic *topic = &out->topics.at[i];
@@ -76,20 +71,20 @@ static int doubts_of_only_group(const struct coordinator_request *r)
         for (int32_t k = 0; k < topic->partitions.len; k++) {
             const struct offset_fetch_response_partition *p = &topic->partitions.at[k];
 
-            if (p->committed_offset > 0 && p->committed_leader_epoch <= 0) {
-                doubts |= doubts_of(r, t, p->partition_index);
+            if (offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
+                add_partition(&doubts, r->rq->core, t, p->partition_index);
             }
         }
     }
     return doubts;
 }
 
-static int doubts_of_group(const struct coordinator_request *r, int32_t at)
+static struct doubts doubts_of_group(const struct coordinator_request *r, int32_t at)
 {
     const struct offset_fetch_request *in = r->call.in;
     const struct offset_fetch_response *out = r->call.out;
     const struct image *image = r->rq->core->image;
-    int doubts = 0;
+    struct doubts doubts = {0};
 
     if (out->groups.len <= 0) {
         return doubts_of_only_group(r);
@@ -104,22 +99,39 @@ static int doubts_of_group(const struct coordinator_request *r, int32_t at)
         for (int32_t k = 0; k < topic->partitions.len; k++) {
             const struct offset_fetch_response_group_partition *p = &topic->partitions.at[k];
 
-            if (p->committed_offset > 0 && p->committed_leader_epoch <= 0) {
-                doubts |= doubts_of(r, t, p->partition_index);
+            if (offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
+                add_partition(&doubts, r->rq->core, t, p->partition_index);
             }
         }
     }
     return doubts;
 }
 
+/* True if this core knows of a recovery that a coordinator did not. A group that was refused also makes the sums differ. */
+static bool has_missed(const struct coordinator_request *r)
+{
+    int64_t forced_terms = 0;
+
+    if (r->call.image_version >= image_version(r->rq->core->image)) {
+        return false;
+    }
+    for (int32_t i = 0; i < r->count; i++) {
+        forced_terms += doubts_of_group(r, i).forced_terms;
+    }
+    return forced_terms > 0 && forced_terms != r->call.forced_terms;
+}
+
 static void synced(struct metadata_sync *sync, enum err e)
 {
     const struct recovery_check *check = CONTAINER_OF(sync, struct recovery_check, sync);
     struct coordinator_request *r = check->r;
-    const int refused = e == OK ? DOUBT_OUTDATED : DOUBT_OUTDATED | DOUBT_LEADER;
+    const bool is_outdated = has_missed(r);
 
     for (int32_t i = 0; i < r->count; i++) {
-        if (e == ERR_CLOSED || (doubts_of_group(r, i) & refused) != 0) {
+        const struct doubts d = doubts_of_group(r, i);
+
+        if (e == ERR_CLOSED || (e != OK && d.looks_recovered) ||
+            (is_outdated && d.forced_terms > 0)) {
             r->call.at = i;
             r->refuse(&r->call, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
         }
@@ -136,11 +148,13 @@ static void end_check(struct request *rq)
 static bool has_doubts(const struct coordinator_request *r)
 {
     for (int32_t i = 0; i < r->count; i++) {
-        if (doubts_of_group(r, i) != 0) {
+        const struct doubts d = doubts_of_group(r, i);
+
+        if (d.has_sole || d.looks_recovered) {
             return true;
         }
     }
-    return false;
+    return has_missed(r);
 }
 
 void missed_recovery_check(struct coordinator_request *r,

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from ask import Client, patiently
@@ -115,6 +116,31 @@ def a_recovered_folder_is_not_lost_again():
         cluster.members[1].stop()
         kill([node])
         on_leader(cluster, lambda client: client.produce("t", 0, batch()))
+
+
+def other_metadata_changes_withhold_no_offset():
+    def change_settings():
+        for i in range(60):
+            weir(cluster.at, "topic", "alter", "t", "-c", f"retention.ms={TIMEOUT_MS + i}")
+
+    def is_served(member):
+        with Client(member.at) as client:
+            return client.call("offset_fetch", 7, group_id="g", topics=[{"name": "t", "partition_indexes": [0]}])["error_code"] == "NONE"
+
+    with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster, ThreadPoolExecutor() as pool:
+        node = cluster.members[0]
+        create_on(node, [1])
+        leader_epoch(node)
+        node.stop()
+        shutil.rmtree(next(Path(node.data).glob("**/topics/t")))
+        node.start()
+        leader_epoch(node)
+        weir(cluster.at, "group", "seek", "g", "-t", "t", "--to", "end", "--yes")
+        [coordinator] = until(lambda: list(filter(is_served, cluster.members)))
+        changes = pool.submit(change_settings)
+        while not changes.done():
+            assert is_served(coordinator)
+        changes.result()
 
 
 def a_sole_voter_with_a_corrupt_end_can_be_recovered():
@@ -233,4 +259,5 @@ tests.test(a_removed_folder_is_reported_after_a_crash)
 tests.test(a_hole_before_the_journaled_records_is_reported)
 tests.test(a_recovered_folder_is_not_lost_again)
 tests.test(a_sole_voter_with_a_corrupt_end_can_be_recovered)
+tests.test(other_metadata_changes_withhold_no_offset)
 tests.end()

@@ -8,6 +8,7 @@
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/coordinators/groups/offsets/offsets_rewind.h"
 #include "broker/image/backup_restore.h"
 #include "broker/image/leaders.h"
 #include "broker/image/unread_links.h"
@@ -19,7 +20,7 @@ enum { ERROR_FROM = 2, GROUPS_FROM = 8, IDS_FROM = 10 };
 
 struct offsets_fetch {
     struct groups *g;
-    const struct coordinator_call *call;
+    struct coordinator_call *call;
     struct arena *arena;
     struct group *group; /* NULL: not there */
     struct bytes id;     /* of it, asked for */
@@ -100,6 +101,10 @@ static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_requ
         f->has_unchecked |= t != NULL && image_is_restoring_topic(groups_image(f->g), t->id);
         f->has_unchecked |= offsets_is_unchecked(f->g, t, o);
         answer_stable(f, f->by_id && t != NULL ? t->name : in->name, o, p);
+        if (t != NULL && p->partition_index >= 0 && p->partition_index < t->partition_count &&
+            offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
+            f->call->forced_terms += t->partitions[p->partition_index].takeover.forced_term;
+        }
         if (o == NULL && p->error_code == KAFKA_NONE && p->partition_index >= 0 &&
             p->partition_index < replayed) {
             p->error_code = FIRST_OFFSET_WANTED;

@@ -37,6 +37,12 @@ struct unchecked_offset {
     bool ends_at_start;
 };
 
+/* True if a consumer could not tell from this committed offset that its records were lost. Some clients commit 0 for no epoch. */
+static inline bool offset_hides_truncation(int64_t offset, int32_t leader_epoch)
+{
+    return offset > 0 && leader_epoch <= 0;
+}
+
 /* Call when a transaction commits an offset. May be called inside an operation. */
 void offsets_rewind_note(struct groups *g, const struct offset_commit_key *key,
                          const struct offset_commit_value *value);
