@@ -270,13 +270,14 @@ static bool leads_for_another(const struct raft_group *g)
 }
 
 /* True if a log that names no other voter must wait for a leader or a forced recovery. Its lost end may have added voters, and
- * only a forced recovery gives up a corrupt end. */
+ * only a forced recovery gives up a corrupt end. Feature level 0 has no such recovery, so nothing would end that wait. */
 static bool cannot_lead_alone(const struct raft_group *g)
 {
     struct raft_configuration known[2] = {0};
     uint64_t index[2];
 
-    return !g->config.persists_commit && (g->config.node_count > 1 || plog_end_is_hidden(g->log)) &&
+    return !g->config.persists_commit &&
+           (g->config.node_count > 1 || (g->orders.enabled && plog_end_is_hidden(g->log))) &&
            (configurations_of(g, known, index) == 0 || is_only_voter(g, &known[0]));
 }
 
