@@ -5,18 +5,19 @@
 #include "broker/coordinators/missed_recovery.h"
 
 #include "broker/calls/metadata_sync.h"
+#include "broker/coordinators/fetched_offsets.h"
 #include "broker/coordinators/groups/offsets/offsets_rewind.h"
 #include "broker/image/leaders.h"
 #include "broker/image/provisional.h"
 #include "broker/peers/peers.h"
 #include "protocol/election_type.h"
 #include "protocol/reused_offsets.h"
-#include "schema/offset_fetch.h"
 
 enum { WAIT_US = 1500 * US_PER_MS };
 
 /* About the partitions whose offsets have no leader epoch. */
 struct doubts {
+    const struct core *core;
     bool has_sole; /* a quick restart can be a recovery */
     bool looks_recovered;
     int64_t forced_terms; /* their sum, which every recovery raises */
@@ -47,64 +48,36 @@ static bool looks_recovered(const struct core *c, const struct image_topic *t, i
     return 2 * alive <= p->replica_count || provisional_sole_original(p) >= 0;
 }
 
-static void add_partition(struct doubts *d, const struct core *c, const struct image_topic *t,
-                          int32_t partition)
+static bool needs_check(struct fetched_offset o)
 {
-    if (t != NULL && partition >= 0 && partition < t->partition_count) {
-        d->has_sole |= provisional_sole_original(&t->partitions[partition]) >= 0;
-        d->looks_recovered |= looks_recovered(c, t, partition);
-        d->forced_terms += t->partitions[partition].takeover.forced_term;
-    }
+    return o.topic != NULL && offset_hides_truncation(*o.offset, *o.leader_epoch);
 }
 
-/* For the versions that name one group. */
-static struct doubts doubts_of_only_group(const struct coordinator_request *r)
+static void add_doubts(void *context, struct fetched_offset o)
 {
-    const struct offset_fetch_request *in = r->call.in;
-    const struct offset_fetch_response *out = r->call.out;
-    struct doubts doubts = {0};
+    struct doubts *d = context;
 
-    for (int32_t i = 0; in->topics.len > 0 && i < out->topics.len; i++) {
-        const struct offset_fetch_response_topic *topic = &out->topics.at[i];
-        const struct image_topic *t = image_topic_by_name(r->rq->core->image, topic->name);
-
-        for (int32_t k = 0; k < topic->partitions.len; k++) {
-            const struct offset_fetch_response_partition *p = &topic->partitions.at[k];
-
-            if (offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
-                add_partition(&doubts, r->rq->core, t, p->partition_index);
-            }
-        }
+    if (needs_check(o)) {
+        d->has_sole |= provisional_sole_original(&o.topic->partitions[o.partition]) >= 0;
+        d->looks_recovered |= looks_recovered(d->core, o.topic, o.partition);
+        d->forced_terms += o.topic->partitions[o.partition].takeover.forced_term;
     }
-    return doubts;
 }
 
 static struct doubts doubts_of_group(const struct coordinator_request *r, int32_t at)
 {
-    const struct offset_fetch_request *in = r->call.in;
-    const struct offset_fetch_response *out = r->call.out;
-    const struct image *image = r->rq->core->image;
-    struct doubts doubts = {0};
+    struct doubts doubts = {.core = r->rq->core};
 
-    if (out->groups.len <= 0) {
-        return doubts_of_only_group(r);
-    }
-    for (int32_t i = 0; in->groups.at[at].topics.len > 0 && i < out->groups.at[at].topics.len;
-         i++) {
-        const struct offset_fetch_response_group_topic *topic = &out->groups.at[at].topics.at[i];
-        const struct image_topic *t = uuid_is_zero(topic->topic_id)
-                                          ? image_topic_by_name(image, topic->name)
-                                          : image_topic_by_id(image, topic->topic_id);
-
-        for (int32_t k = 0; k < topic->partitions.len; k++) {
-            const struct offset_fetch_response_group_partition *p = &topic->partitions.at[k];
-
-            if (offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
-                add_partition(&doubts, r->rq->core, t, p->partition_index);
-            }
-        }
-    }
+    fetched_offsets_visit(r, at, add_doubts, &doubts);
     return doubts;
+}
+
+static void withhold_if_recovered(void *core, struct fetched_offset o)
+{
+    if (needs_check(o) && looks_recovered(core, o.topic, o.partition)) {
+        *o.offset = *o.leader_epoch = -1;
+        *o.error = KAFKA_UNSTABLE_OFFSET_COMMIT;
+    }
 }
 
 /* True if this core knows of a recovery that a coordinator did not. A group that was refused also makes the sums differ. */
@@ -128,6 +101,9 @@ static void synced(struct metadata_sync *sync, enum err e)
     const bool is_outdated = has_missed(r);
 
     for (int32_t i = 0; i < r->count; i++) {
+        if (e != OK && fetched_offsets_are_all(r, i)) {
+            fetched_offsets_visit(r, i, withhold_if_recovered, r->rq->core);
+        }
         const struct doubts d = doubts_of_group(r, i);
 
         if (e == ERR_CLOSED || (e != OK && d.looks_recovered) ||

@@ -3,7 +3,7 @@
  * A coordinator moves offsets back when its metadata shows a recovery (groups/offsets/offsets_rewind.h). That metadata can lag, and a
  * consumer cannot detect a truncation from an offset without a leader epoch. So if such an offset's partition has one replica, or looks
  * offline or recovered, the response waits until the controller has confirmed the metadata. Without a controller, the group is refused
- * if the partition still looks so. Requests for all topics come from tools, and are not checked.
+ * if the partition still looks so. A request for all topics then gets UNSTABLE_OFFSET_COMMIT for that partition only.
  *
  * OWNER    The request's core.
  */

@@ -7,11 +7,11 @@
 #include "base/array.h"
 #include "base/sort.h"
 #include "broker/calls/task.h"
+#include "broker/coordinators/fetched_offsets.h"
 #include "broker/image/leaders.h"
 #include "protocol/first_offsets.h"
 #include "schema/apis.h"
 #include "schema/list_offsets.h"
-#include "schema/offset_fetch.h"
 
 #include <stdlib.h>
 
@@ -29,6 +29,7 @@ struct start_lookup {
     struct task task;
     struct coordinator_request *r;
     struct wanted_starts {
+        struct arena *arena;
         struct wanted_start *at;
         int32_t len, capacity;
     } wanted;
@@ -48,55 +49,33 @@ static int compare_starts(const void *a, const void *b)
                                   : COMPARE(x->partition, y->partition);
 }
 
-/* The topic is found by `id`, unless that is zero. This core's image may lack it. */
-static void add(struct request *rq, struct wanted_starts *all, struct uuid id,
-                struct wanted_start w)
+static void add(void *context, struct fetched_offset o)
 {
+    struct wanted_starts *all = context;
+    struct wanted_start w = {.leader = NO_LEADER,
+                             .partition = o.partition,
+                             .group = o.group,
+                             .offset = o.offset,
+                             .error = o.error};
+
     if (*w.error != FIRST_OFFSET_WANTED) {
         return;
     }
-    const struct image *image = rq->core->image;
-    const struct image_topic *t =
-        uuid_is_zero(id) ? image_topic_by_name(image, w.topic) : image_topic_by_id(image, id);
-
-    w.leader = NO_LEADER;
-    if (t != NULL && w.partition < t->partition_count) {
-        w.topic = uuid_is_zero(id) ? w.topic : arena_copy(rq->arena, t->name);
-        w.leader = leader_of(t, w.partition).broker;
+    if (o.topic != NULL) {
+        w.topic = arena_copy(all->arena, o.topic->name);
+        w.leader = leader_of(o.topic, o.partition).broker;
+    } else {
+        w.topic = BYTES("");
     }
-    (void)ARRAY_APPEND(rq->arena, all->at, all->len, all->capacity, w);
+    (void)ARRAY_APPEND(all->arena, all->at, all->len, all->capacity, w);
 }
 
-static struct wanted_starts find_wanted(struct request *rq, struct offset_fetch_response *out)
+static struct wanted_starts find_wanted(const struct coordinator_request *r)
 {
-    struct wanted_starts all = {0};
+    struct wanted_starts all = {.arena = r->rq->arena};
 
-    for (int32_t i = 0; i < out->topics.len; i++) {
-        for (int32_t k = 0; k < out->topics.at[i].partitions.len; k++) {
-            struct offset_fetch_response_partition *p = &out->topics.at[i].partitions.at[k];
-
-            add(rq, &all, (struct uuid){0},
-                (struct wanted_start){.topic = out->topics.at[i].name,
-                                      .partition = p->partition_index,
-                                      .offset = &p->committed_offset,
-                                      .error = &p->error_code});
-        }
-    }
-    for (int32_t g = 0; g < out->groups.len; g++) {
-        for (int32_t i = 0; i < out->groups.at[g].topics.len; i++) {
-            const struct offset_fetch_response_group_topic *t = &out->groups.at[g].topics.at[i];
-
-            for (int32_t k = 0; k < t->partitions.len; k++) {
-                struct offset_fetch_response_group_partition *p = &t->partitions.at[k];
-
-                add(rq, &all, t->topic_id,
-                    (struct wanted_start){.topic = t->name,
-                                          .partition = p->partition_index,
-                                          .group = g,
-                                          .offset = &p->committed_offset,
-                                          .error = &p->error_code});
-            }
-        }
+    for (int32_t i = 0; i < r->count && !all.arena->exhausted; i++) {
+        fetched_offsets_visit(r, i, add, &all);
     }
     return all;
 }
@@ -190,8 +169,7 @@ static void end_lookup(struct request *rq)
 void replay_starts_fill(struct coordinator_request *r)
 {
     struct request *rq = r->rq;
-    const struct wanted_starts wanted =
-        rq->arena->exhausted ? (struct wanted_starts){0} : find_wanted(rq, r->call.out);
+    const struct wanted_starts wanted = find_wanted(r);
     struct start_lookup *l = wanted.len == 0 ? NULL : ARENA_NEW(rq->arena, struct start_lookup);
 
     if (l == NULL || rq->arena->exhausted) { /* a response in an exhausted arena is not sent */

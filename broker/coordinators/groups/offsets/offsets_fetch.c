@@ -50,6 +50,16 @@ static void answer_stable(const struct offsets_fetch *f, struct bytes topic,
     out->error_code = unstable ? KAFKA_UNSTABLE_OFFSET_COMMIT : out->error_code;
 }
 
+/* For broker/coordinators/missed_recovery.h. `t` may be NULL. */
+static void count_forced_term(const struct offsets_fetch *f, const struct image_topic *t,
+                              const struct offset_fetch_response_group_partition *p)
+{
+    if (t != NULL && p->partition_index >= 0 && p->partition_index < t->partition_count &&
+        offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
+        f->call->forced_terms += t->partitions[p->partition_index].takeover.forced_term;
+    }
+}
+
 static const struct image_topic *known(const struct offsets_fetch *f,
                                        const struct offset_fetch_request_group_topic *in)
 {
@@ -101,10 +111,7 @@ static void answer_topic(struct offsets_fetch *f, const struct offset_fetch_requ
         f->has_unchecked |= t != NULL && image_is_restoring_topic(groups_image(f->g), t->id);
         f->has_unchecked |= offsets_is_unchecked(f->g, t, o);
         answer_stable(f, f->by_id && t != NULL ? t->name : in->name, o, p);
-        if (t != NULL && p->partition_index >= 0 && p->partition_index < t->partition_count &&
-            offset_hides_truncation(p->committed_offset, p->committed_leader_epoch)) {
-            f->call->forced_terms += t->partitions[p->partition_index].takeover.forced_term;
-        }
+        count_forced_term(f, t, p);
         if (o == NULL && p->error_code == KAFKA_NONE && p->partition_index >= 0 &&
             p->partition_index < replayed) {
             p->error_code = FIRST_OFFSET_WANTED;
@@ -166,6 +173,7 @@ static void answer_whole_topic(struct offsets_fetch *f, const struct offsets_top
             if (offsets_is_unchecked(f->g, t, offsets[i])) {
                 withhold(f, t, &out->partitions.at[shown]);
             }
+            count_forced_term(f, t, &out->partitions.at[shown]);
             shown++;
         }
     }
