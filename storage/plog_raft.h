@@ -76,15 +76,18 @@ bool plog_end_is_hidden(const struct plog *l);
 /* Makes the next entry begin a new segment, so that moving the log start there frees all older files. If corruption hides the end of the
  * log (plog_end_is_hidden()), discards that end. Returns the errors of plog_append(). */
 enum err plog_start_segment(struct plog *l);
-/* True if, at startup, the files ended before the durable end in the checkpoint. The log still accepts entries. For a log of records or
- * a replicated coordinator, later startups report the loss again until an entry is appended. */
+/* True if, at startup, the files ended before the durable end in the checkpoint, or after plog_mark_replaced(). The log still accepts
+ * entries. Later startups report the loss again until an entry is appended. */
 bool plog_end_was_lost(const struct plog *l);
 /* The last leader epoch in that checkpoint, or -1 if no end was lost. Later startups report it until a record is appended. */
 int32_t plog_lost_epoch(const struct plog *l);
 /* True if the log is empty because its folder was removed (storage/recovery/witness.h). */
 bool plog_folder_was_lost(const struct plog *l);
-/* Blocks. Treats that as a lost end whose last leader epoch was at least `epoch`. The log fails if this cannot be saved. */
-void plog_accept_lost_folder(struct plog *l, int32_t epoch);
+/* Blocks. Saves that the log has lost an end whose last leader epoch was at least `epoch`. The log fails if this cannot be saved. */
+void plog_save_lost_end(struct plog *l, int32_t epoch);
+/* Blocks. Makes the closed log in `dir` open with a lost end, because its files are not the ones that it wrote. It has no effect if the
+ * log has no files, if its end is corrupt, or if a journal knows its end. Returns the errors of the disk. */
+enum err plog_mark_replaced(struct env *env, const char *dir);
 /* True if, at startup, a segment was missing although later ones existed. The next startup will not detect it again. */
 bool plog_file_was_lost(const struct plog *l);
 

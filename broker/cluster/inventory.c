@@ -137,15 +137,22 @@ enum err inventory_take_row(struct bytes *text, struct inventory_row *out)
     return OK;
 }
 
+static enum err load(struct listing *l, int32_t tag)
+{
+    uint64_t bytes;
+
+    TRY(size_of(l, INVENTORY_FILE, &bytes));
+    TRY(bytes == 0 ? ERR_CORRUPT : buf_reserve(&l->text, bytes));
+    TRY(small_file_read(l->env, l->dir, INVENTORY_FILE, l->text.at, bytes, &l->text.len));
+    return tag_of(buf_view(&l->text)) == tag ? OK : ERR_CORRUPT;
+}
+
 static enum err compare(struct listing *l, int32_t tag, struct inventory_row *row)
 {
     uint64_t bytes;
 
     *row = (struct inventory_row){.name = INVENTORY_FILE};
-    TRY(size_of(l, INVENTORY_FILE, &bytes));
-    TRY(bytes == 0 ? ERR_CORRUPT : buf_reserve(&l->text, bytes));
-    TRY(small_file_read(l->env, l->dir, INVENTORY_FILE, l->text.at, bytes, &l->text.len));
-    TRY(tag_of(buf_view(&l->text)) == tag ? OK : ERR_CORRUPT);
+    TRY(load(l, tag));
     for (struct bytes rest = buf_view(&l->text); rest.len > 0;) {
         TRY(inventory_take_row(&rest, row));
         TRY(size_of(l, row->name, &bytes));
@@ -166,4 +173,54 @@ enum err inventory_compare(struct env *env, const char *dir, int32_t tag,
 
     buf_deinit(&l.text);
     return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+}
+
+/* Removes the rows up to the end of the next log that has a segment with content. Returns false if there is none. */
+static bool take_last_segment(struct bytes *text, struct inventory_row *last)
+{
+    struct inventory_row row;
+    size_t folder_len = 0; /* with its slash */
+
+    for (struct bytes rest = *text; rest.len > 0 && inventory_take_row(&rest, &row) == OK &&
+                                    strncmp(row.name, last->name, folder_len) == 0;
+         *text = rest) {
+        const struct bytes name = bytes_of(row.name);
+
+        if (row.bytes > 0 && bytes_starts_with(name, BYTES("topics/")) &&
+            bytes_ends_with(name, BYTES(".log")) &&
+            (folder_len == 0 || strcmp(row.name, last->name) > 0)) {
+            *last = row;
+            folder_len = (size_t)(strrchr(row.name, '/') - row.name) + 1;
+        }
+    }
+    return folder_len > 0;
+}
+
+static bool has_changed(const struct listing *l, const struct inventory_row *row)
+{
+    uint64_t bytes;
+    const enum err e = size_of(l, row->name, &bytes);
+
+    return e == ERR_NOT_FOUND || (e == OK && bytes != (uint64_t)row->bytes);
+}
+
+enum err inventory_find_changed_logs(struct env *env, const char *dir, int32_t tag,
+                                     enum err (*found)(struct env *env, const char *folder))
+{
+    struct listing l = {.env = env, .dir = dir};
+    struct inventory_row last = {0};
+    char path[ENV_PATH_BYTES];
+    enum err e = OK;
+
+    buf_init(&l.text, INVENTORY_BYTES_MAX);
+    struct bytes rest = load(&l, tag) == OK ? buf_view(&l.text) : BYTES("");
+
+    while (e == OK && take_last_segment(&rest, &last)) {
+        if (has_changed(&l, &last) && join(dir, last.name, path) == OK) {
+            *strrchr(path, '/') = '\0';
+            e = found(env, path);
+        }
+    }
+    buf_deinit(&l.text);
+    return e;
 }

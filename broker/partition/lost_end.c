@@ -1,7 +1,7 @@
 /* broker/partition/lost_end.c: decides when the hold begins and ends.
  *
- * No recovery is needed by a replica that can copy the records again, from its leader or through a link, or by a coordinator's log, which
- * has no consumers. A log that ends in corruption refuses appends anyway, and only an operator may give that end up.
+ * No recovery is needed by a replica that can copy the records again, from its leader or through a link, or by a coordinator that does not
+ * follow recoveries. A log that ends in corruption refuses appends anyway, and only an operator may give that end up.
  * An operator also decides if a reassignment may already have copied the lost records.
  */
 #include "broker/partition/lost_end.h"
@@ -10,6 +10,8 @@
 #include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
 #include "broker/image/provisional.h"
+#include "broker/partition/machine.h"
+#include "broker/partition/partition_internal.h"
 #include "broker/partition/returned_disk.h"
 #include "broker/replica/replica_takeover.h"
 #include "storage/plog_raft.h"
@@ -22,10 +24,18 @@ static bool is_sole(const struct partition *p, const struct image_partition *now
     return at >= 0 && image_replica_id(now, at) == p->replica.id;
 }
 
-void lost_end_include_folder(struct partition *p)
+void lost_end_save(struct partition *p, const struct image_topic *topic)
 {
-    if (plog_folder_was_lost(p->log) && p->machine == NULL) {
-        plog_accept_lost_folder(p->log, p->replica.role.epoch);
+    const int32_t forced_term = topic->partitions[p->key.partition].takeover.forced_term;
+
+    if (plog_folder_was_lost(p->log) && !replica_is_replicated(&p->replica) &&
+        p->replica.role.serving) {
+        plog_save_lost_end(p->log, p->replica.role.epoch);
+    }
+    /* After another restart, that older recovery would seem to have handled this loss. */
+    if (plog_end_was_lost(p->log) && !plog_end_is_hidden(p->log) &&
+        plog_lost_epoch(p->log) < forced_term && is_sole(p, &topic->partitions[p->key.partition])) {
+        plog_save_lost_end(p->log, forced_term);
     }
 }
 
@@ -33,21 +43,21 @@ void lost_end_check(struct partition *p, const struct image_topic *topic)
 {
     const struct image_partition *now = &topic->partitions[p->key.partition];
     const struct image *image = p->core->image;
+    const struct machine_kind *kind = partition_machine_kind(p->core->node, p->topic);
 
     p->lost_epoch = plog_lost_epoch(p->log);
-    if (p->lost_epoch < 0 || !is_sole(p, now) ||
-        (now->replica_count > 1 && replica_may_have_copies(&p->replica))) {
+    if (p->lost_epoch < 0 || !is_sole(p, now)) {
         return;
     }
     if (plog_end_was_lost(p->log)) {
-        p->lost_epoch = MAX(p->lost_epoch, now->takeover.forced_term);
         p->core->stats.replica_ends_lost++;
         log_error("the only replica has lost its newest records; check the disk",
                   "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(topic->name),
                   p->key.partition, plog_end(p->log));
     }
-    if (image_allows(image, FEATURE_LEVEL_8) && p->machine == NULL && !plog_end_is_hidden(p->log) &&
-        mirror_is_writable(image_mirror(image, topic->id))) {
+    if (image_allows(image, FEATURE_LEVEL_8) && (kind == NULL || kind->follows_recoveries) &&
+        (now->replica_count == 1 || !replica_may_have_copies(&p->replica)) &&
+        !plog_end_is_hidden(p->log) && mirror_is_writable(image_mirror(image, topic->id))) {
         partition_hold(p, HOLD_FOR_LOST_END, true);
         lost_end_follow(p, now);
     }

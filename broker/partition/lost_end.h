@@ -1,7 +1,8 @@
 /* broker/partition/lost_end.h: turns the lost end of a sole replica into a forced recovery.
  *
- * New records get the offsets of the lost ones. Only a forced recovery (broker/controller/takeover.h) moves groups back, and keeps later
- * leader epochs above this log's. So the partition serves no client until the controller has recorded one.
+ * New records get the offsets of the lost ones. Only a forced recovery (broker/controller/takeover.h) moves groups back, fences the
+ * producers of a transaction log, and keeps later leader epochs above this log's.
+ * So the partition serves no client until the controller has recorded one.
  * reassignment_apply.c sends the request while HOLD_FOR_LOST_END is set, and changes no member meanwhile. This needs feature level 8.
  *
  * OWNER    The partition's core.
@@ -11,8 +12,9 @@
 #include "broker/controller/takeover.h"
 #include "broker/partition/partition.h"
 
-/* Treats the removed folder of an unreplicated log as a lost end, and then blocks. Call it before the first epoch is chosen. */
-void lost_end_include_folder(struct partition *p);
+/* Saves what the log cannot know about its loss, and then blocks. The removed folder of an unreplicated log becomes a lost end.
+ * Call it before the first entry is appended. */
+void lost_end_save(struct partition *p, const struct image_topic *topic);
 /* Call when the partition has been opened. Reports a lost end, and sets HOLD_FOR_LOST_END if a recovery is due. */
 void lost_end_check(struct partition *p, const struct image_topic *topic);
 /* Call when the replica has applied a change of the partition's metadata. Ends the hold once a recovery is recorded. */

@@ -131,9 +131,7 @@ static int32_t epochs_to_skip(const struct partition *p, const struct image_topi
 {
     const int32_t epoch = p->replica.role.epoch;
 
-    /* A coordinator's log has no consumers, but it can lose the marker of a transaction. */
-    if (plog_end_was_lost(p->log) &&
-        (p->machine == NULL || transactions_oldest(partition_transactions(p)) >= 0)) {
+    if (plog_end_was_lost(p->log)) {
         return epoch < RESTORE_EPOCH_GAP ? RESTORE_EPOCH_GAP
                                          : FORCED_TERM_GAP + partition_crash_epochs(p);
     }
@@ -148,7 +146,6 @@ static void choose_first_epoch(struct partition *p, const struct image_topic *to
     struct replica_role *role = &p->replica.role;
     struct plog_appended at;
 
-    lost_end_include_folder(p);
     if (plog_end_was_lost(p->log)) { /* consumers have seen the epochs of the lost records */
         role->epoch = MAX(role->epoch, plog_lost_epoch(p->log));
     }
@@ -276,6 +273,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
     if (c->node->directories != NULL) {
         plog_claim(p->log); /* only now, because a retry may choose another directory */
     }
+    lost_end_save(p, topic);
     if (!replica_is_replicated(&p->replica) && p->replica.role.serving) {
         choose_first_epoch(p, topic);
         returned_disk_note_epoch(p);

@@ -72,7 +72,8 @@ static bool awaits_news_of_restore(const struct core *c)
 bool partition_awaits_recovery(const struct partition *p)
 {
     return !partitions_may_open(p->core, p->core->image) || awaits_news_of_restore(p->core) ||
-           returned_disk_is_possible(p) || p->replica.role.epoch < partition_forced_term(p);
+           returned_disk_is_possible(p) || partition_holds_lost_end(p) ||
+           p->replica.role.epoch < partition_forced_term(p);
 }
 
 static enum err open_new(struct following *f, const struct image_topic *topic, int32_t partition)

@@ -174,9 +174,8 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
         if (misses_copy(r)) {
             log_error(
                 "a partition was moved to this node, but its data is missing, so it stays offline",
-                "topic=%.*s partition=%d: restore a backup during which it did not move, or start "
-                "it "
-                "empty with 'weir partition recover'",
+                "topic=%.*s partition=%d: restore a backup during which it did not move, "
+                "or start it empty with 'weir partition recover'",
                 BYTES_ARG(config->topic), config->key.partition);
         } else if (!config->has_others || !plog_folder_was_lost(r->log)) {
             return OK; /* otherwise the new replicas of a reassignment may have the records */

@@ -2,6 +2,7 @@
  *
  * The file names the remaining end, so it expires with the next record. The log's owner has until then to handle the loss, however often
  * the node restarts. The content is a version, a CRC-32C, the end offset, the count of internal entries and the lost epoch.
+ * plog_mark_replaced() does not know the end, so it writes REPLACED instead.
  */
 #include "base/crc32c.h"
 #include "base/durable_file.h"
@@ -9,6 +10,9 @@
 #include "storage/journal/sync_set.h"
 #include "storage/recovery/opening.h"
 
+#define REPLACED BYTES("replaced\n")
+
+enum { NAMES_BYTES_MAX = 64 << 20 };
 enum { VERSION = 1, CRC_AT = 4, OFFSET_AT = 8, DELTA_AT = 16, EPOCH_AT = 24, FILE_BYTES = 28 };
 
 static uint32_t checksum(const uint8_t at[FILE_BYTES])
@@ -16,7 +20,8 @@ static uint32_t checksum(const uint8_t at[FILE_BYTES])
     return crc32c(0, (struct bytes){at + OFFSET_AT, FILE_BYTES - OFFSET_AT});
 }
 
-static enum err load(const struct opening *o)
+/* Sets *is_new if the file reports a loss whose end is not saved yet. */
+static enum err load(const struct opening *o, bool *is_new)
 {
     struct plog *l = o->log;
     uint8_t at[FILE_BYTES];
@@ -24,6 +29,19 @@ static enum err load(const struct opening *o)
     size_t len;
 
     TRY(small_file_read(o->env, o->dir, LOST_END_FILE, at, sizeof(at), &len));
+    const bool is_replaced = bytes_equal((struct bytes){at, len}, REPLACED);
+
+    if (is_replaced && l->damage == OK && o->entries == NULL) {
+        l->end_lost = l->ends_at_loss = *is_new = true;
+        return OK;
+    }
+    if (is_replaced) { /* it would not expire if a power failure brought it back */
+        TRY(env_unlink(o->env, small_file_path(o->dir, LOST_END_FILE, path)));
+        return sync_once(env_sync_dir(o->env, o->dir));
+    }
+    if (l->damage != OK) {
+        return OK;
+    }
     if (len != sizeof(at) || wire_load_u32(at) != VERSION ||
         wire_load_u32(at + CRC_AT) != checksum(at) ||
         wire_load_u64(at + OFFSET_AT) != (uint64_t)l->end.offset) {
@@ -53,16 +71,28 @@ static enum err save(const struct plog *l, const char *dir)
 enum err opening_remember_lost_end(const struct opening *o)
 {
     struct plog *l = o->log;
-    const bool is_new = l->end_lost;
+    bool is_new = l->end_lost;
 
     l->ends_at_loss = is_new;
-    /* An unreplicated coordinator may never append again, so its file would not expire. */
-    if (l->damage != OK || l->role == PLOG_METADATA ||
-        (l->role != PLOG_RECORDS && plog_note(l).len == 0)) {
+    if (l->role == PLOG_METADATA) {
         return OK;
     }
-    TRY(o->has_lost_end_file ? load(o) : OK);
-    return is_new ? save(l, o->dir) : OK;
+    TRY(o->has_lost_end_file ? load(o, &is_new) : OK);
+    return is_new && l->damage == OK ? save(l, o->dir) : OK;
+}
+
+enum err plog_mark_replaced(struct env *env, const char *dir)
+{
+    struct buf names;
+
+    buf_init(&names, NAMES_BYTES_MAX);
+    const enum err e = segment_list(env, dir, &names, NULL);
+    const bool has_files = names.len > 0 || small_file_exists(env, dir, "checkpoint");
+
+    buf_deinit(&names);
+    TRY(e == ERR_NOT_FOUND ? OK : e);
+    /* A file in an empty folder would hide that the log's vote is lost too (witness.h). */
+    return has_files ? small_file_write(env, dir, LOST_END_FILE, REPLACED) : OK;
 }
 
 bool plog_folder_was_lost(const struct plog *l)
@@ -71,7 +101,7 @@ bool plog_folder_was_lost(const struct plog *l)
 }
 
 /* The file must be durable first, because the next entry hides the loss. */
-static enum err save_in_new_folder(struct plog *l)
+static enum err save_with_folder(struct plog *l)
 {
     char dir[ENV_PATH_BYTES];
     struct sync_set names;
@@ -91,11 +121,11 @@ static enum err save_in_new_folder(struct plog *l)
     return e;
 }
 
-void plog_accept_lost_folder(struct plog *l, int32_t epoch)
+void plog_save_lost_end(struct plog *l, int32_t epoch)
 {
     l->end_lost = l->ends_at_loss = true;
     l->lost_epoch = MAX(l->lost_epoch, epoch);
-    if (save_in_new_folder(l) != OK) {
+    if (save_with_folder(l) != OK) {
         plog_fail(l, err_crumb());
     }
 }

@@ -38,7 +38,7 @@ static enum err touch(struct env *env, const char *path, unsigned flags)
 
 bool witness_is_needed(const struct plog *l)
 {
-    return plog_note(l).len > 0 || (l->role == PLOG_RECORDS && l->flushed_at > LOG_AT_FIRST);
+    return plog_note(l).len > 0 || (l->role != PLOG_METADATA && l->flushed_at > LOG_AT_FIRST);
 }
 
 void witness_make(struct env *env, const char *dir)

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""Logs whose folders are removed or replaced with older copies, including those of coordinators."""
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
+from ask import Client
+from batch import batch, record
+from cli import rows, weir
+from cluster import Cluster, create, on_leader
+from lost_disks_test import create_on, is_reassigning, reassign
+from node import Node, Tests, until
+from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
+
+REPORT = 'newest records; check the disk" topic='
+TIMEOUT_MS = 600000
+
+
+def folder(node, topic):
+    return next(Path(node.data).glob(f"**/topics/{topic}/*-0"))
+
+
+def save(node, topic, copy):
+    node.stop()
+    shutil.copytree(folder(node, topic), copy, dirs_exist_ok=True)
+    node.start()
+
+
+def put_back(log, copy):
+    shutil.rmtree(log)
+    shutil.copytree(copy, log)
+
+
+def truncate(log, copy):
+    for segment in Path(copy).glob("*.log"):
+        os.truncate(log / segment.name, segment.stat().st_size)
+
+
+def write(cluster, topic, *values):
+    for value in values:
+        on_leader(cluster, lambda client, value=value: client.produce(topic, 0, batch(records=record(value=value))))
+
+
+def seek_to_end(cluster, topic):
+    weir(cluster.at, "group", "seek", "g", "-t", topic, "--to", "end", "--yes")
+
+
+def a_group_continues_at_the_end_of_an_older_copy(replicas_at_first):
+    """From the second round on, the copy is older than a recovery. In the last one, the node restarts before it can request the next."""
+    with Cluster().set("offsets.topic.num.partitions=1") as cluster, tempfile.TemporaryDirectory() as copy:
+        node, *others = cluster.members
+        create_on(node, [1, 2][:replicas_at_first])
+        reassign(node, [1])
+        until(lambda: not is_reassigning(node))
+        write(cluster, "t", b"kept")
+        save(node, "t", copy)
+        write(cluster, "t", b"lost")
+        for is_interrupted in False, False, True:
+            seek_to_end(cluster, "t")
+            node.stop()
+            put_back(folder(node, "t"), copy)
+            if is_interrupted:
+                for member in others:
+                    member.stop()
+                node.begin()
+                until(lambda: node.logged().count(REPORT + "t partition=0 end_offset=1") == 3)
+                node.stop()
+                cluster.start()
+            else:
+                node.start()
+            write(cluster, "t", b"a", b"b")
+            offset = until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0))
+            assert committed(AnyNode(cluster), "t", 0, offset) == [b"a", b"b"]
+
+
+def a_transaction_log_without_its_end_commits_no_part(damage):
+    with Node("transaction.state.log.num.partitions=1") as node, tempfile.TemporaryDirectory() as copy:
+        weir(node.at, "topic", "create", "t", "-p", "2")
+        with Client(node.at) as client:
+            producer = Producer(client, "writer", TIMEOUT_MS)
+            producer.send("t", 0, b"first half")
+        save(node, "__transaction_state", copy)
+        with Client(node.at) as producer.client:
+            producer.send("t", 1, b"second half")
+        node.stop()
+        damage(folder(node, "__transaction_state"), copy)
+        node.start()
+        with Client(node.at) as producer.client:
+            assert refused(repeat, producer.end, True) == "PRODUCER_FENCED"
+            successor = Producer(producer.client, "writer", TIMEOUT_MS)
+            successor.send("t", 0, b"next")
+        node.stop()
+        node.start()
+        with Client(node.at) as successor.client:
+            finish(successor, True)
+            assert committed(successor.client, "t", 0) == [b"next"]
+
+
+def the_removed_folder_of_a_coordinator_is_reported_once():
+    with Node("offsets.topic.num.partitions=1") as node:
+        weir(node.at, "topic", "create", "t")
+        seek_to_end(node, "t")
+        node.stop()
+        shutil.rmtree(folder(node, "__consumer_offsets"))
+        node.start()
+        assert REPORT + "__consumer_offsets" in node.log_of_this_start()
+        node.stop()
+        node.start()
+        assert REPORT not in node.log_of_this_start()
+        seek_to_end(node, "t")
+
+
+def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
+    """The coordinator has no controller, so the partition that looks offline may have been recovered."""
+    def fetch():
+        with Client(coordinator.at) as client:
+            topics = client.call("offset_fetch", 7, group_id="g", topics=None)["topics"]
+        return {t["name"]: (t["partitions"][0]["committed_offset"], t["partitions"][0]["error_code"]) for t in topics}
+
+    with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster:
+        create(cluster, "empty")
+        seek_to_end(cluster, "empty")
+        leader = rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"]
+        coordinator = cluster.members[leader - 1]
+        create_on(coordinator, [leader % 3 + 1])
+        write(cluster, "t", b"value")
+        seek_to_end(cluster, "t")
+        assert fetch() == {"empty": (0, "NONE"), "t": (1, "NONE")}
+        for member in cluster.members:
+            if member is not coordinator:
+                member.stop()
+        until(lambda: fetch() == {"empty": (0, "NONE"), "t": (-1, "UNSTABLE_OFFSET_COMMIT")})
+
+
+tests = Tests()
+for count in 1, 2:
+    tests.test(a_group_continues_at_the_end_of_an_older_copy, count)
+for how in truncate, put_back:
+    tests.test(a_transaction_log_without_its_end_commits_no_part, how)
+tests.test(the_removed_folder_of_a_coordinator_is_reported_once)
+tests.test(a_fetch_of_all_offsets_withholds_only_doubtful_ones)
+tests.end()
