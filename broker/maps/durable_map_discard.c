@@ -7,8 +7,10 @@
 
 #include "base/log.h"
 #include "broker/image/internal_topics.h"
+#include "broker/image/provisional.h"
 #include "broker/maps/durable_map_table.h"
 #include "broker/partition/machine.h"
+#include "broker/partition/remote_log.h"
 #include "protocol/batch_builder.h"
 #include "storage/plog_raft.h"
 #include "storage/scrub.h"
@@ -69,6 +71,10 @@ static enum err build(struct marks *m, const struct partition *p)
             }
         }
     }
+    /* Only a record ends durable_map_lacks_marks(). The sweep removes this one, because its topic does not exist. */
+    if (m->builder.count == 0 && m->table != NULL) {
+        TRY(add_mark(m, uuid_draw(p->core->env), 0));
+    }
     return m->builder.count == 0 ? OK : batch_builder_finish(&m->builder, &options, &m->batch);
 }
 
@@ -96,25 +102,40 @@ static enum err append_marks(struct partition *p, const struct durable_map_table
     return e;
 }
 
-bool durable_map_mark_if_lost(struct partition *p, const struct durable_map_table *table)
+bool durable_map_lacks_marks(const struct partition *p)
+{
+    const struct image_topic *t = image_topic_by_id(p->core->image, p->key.topic_id);
+
+    if (t == NULL || p->key.partition >= t->partition_count) {
+        return false;
+    }
+    const struct image_partition *own = &t->partitions[p->key.partition];
+    const int32_t lost_epoch = MAX(own->takeover.forced_term - 1,
+                                   provisional_sole_original(own) >= 0 ? p->lost_epoch : -1);
+
+    return lost_epoch >= 0 && p->replica.role.epoch > lost_epoch && needs_marks(p) &&
+           image_allows(p->core->image, FEATURE_LEVEL_2) &&
+           (plog_end(p->log) == 0 || partition_epoch_at(p, plog_end(p->log) - 1) <= lost_epoch);
+}
+
+void durable_map_mark_if_lost(struct partition *p, const struct durable_map_table *table)
 {
     int64_t start;
 
-    if (replica_is_replicated(&p->replica) || !image_allows(p->core->image, FEATURE_LEVEL_2) ||
-        !plog_end_was_lost(p->log)) {
-        return false;
+    if (!durable_map_lacks_marks(p)) {
+        return;
     }
-    enum err e = append_marks(p, table, &start);
+    const enum err e = append_marks(p, table, &start);
 
     if (e != OK) {
-        log_error("queue state was lost, and that cannot be recorded; reset the share groups",
+        log_error("queue state may be lost, and its groups wait until that can be recorded",
                   "topic=%.*s partition=%d error=%s: %s", BYTES_ARG(p->topic), p->key.partition,
                   err_name(e), err_cause(e));
-    } else if (plog_end(p->log) > start) {
-        log_warn("queue state was lost; share groups without state start at the oldest record",
-                 "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+        return;
     }
-    return plog_end(p->log) > start;
+    log_warn("queue state may be lost; share groups without state start at the oldest record",
+             "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+    machine_reload(p->machine);
 }
 
 enum kafka_error durable_map_discard(struct partition *p, int64_t *start)

@@ -19,6 +19,9 @@ enum kafka_error durable_map_discard(struct partition *p, int64_t *start);
 
 struct durable_map_table;
 
-/* Writes the same markers as durable_map_discard() if the only replica has lost the end of its log, but discards no state. Call it
- * after loading `table`. Returns true if the table must be reloaded. */
-bool durable_map_mark_if_lost(struct partition *p, const struct durable_map_table *table);
+/* True if queue state has had a forced recovery, or its only replica has lost its end, and the log has no record since. Append nothing
+ * else meanwhile. */
+bool durable_map_lacks_marks(const struct partition *p);
+/* If so, writes the same markers as durable_map_discard() and reloads the machine, but discards no state. The machine must be active,
+ * with `table` as its state. Errors are logged. */
+void durable_map_mark_if_lost(struct partition *p, const struct durable_map_table *table);

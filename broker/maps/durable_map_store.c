@@ -212,7 +212,8 @@ static enum err sweep_orphans(struct durable_map_store *s)
 static void sweep(struct durable_map_store *s)
 {
     if ((!s->topics_changed && list_empty(&s->table.orphans)) || !machine_is_active(s->machine) ||
-        s->committed_offset < s->swept_offset || timer_pending(&s->sweep_timer)) {
+        s->committed_offset < s->swept_offset || timer_pending(&s->sweep_timer) ||
+        durable_map_lacks_marks(machine_owner(s->machine))) {
         return;
     }
     if (!machine_has_room(s->machine, 2 * SWEEP_BYTES)) {
@@ -520,6 +521,10 @@ void durable_map_store_serve(struct core *on, struct partition *p, struct bytes 
 
     if (rq.kind != DURABLE_MAP_READ && !machine_has_room(p->machine, GROWTH_MAX * request.len)) {
         refuse(s, reply, rq.kind == DURABLE_MAP_OPEN && is_empty(stored));
+    } else if (durable_map_lacks_marks(p)) {
+        durable_map_mark_if_lost(p, &s->table);
+        refuse(s, reply,
+               rq.kind == DURABLE_MAP_OPEN && is_empty(stored) && machine_is_active(p->machine));
     } else if (rq.kind == DURABLE_MAP_OPEN) {
         serve_open(s, &rq, reply);
     } else if (stored == NULL || stored->session.id != rq.session) {
@@ -639,9 +644,7 @@ static void loaded(void *state, int64_t end_offset)
     struct durable_map_store *s = state;
 
     s->end_offset = MAX(s->end_offset, end_offset); /* committed() may have swept already */
-    if (durable_map_mark_if_lost(machine_owner(s->machine), &s->table)) {
-        machine_reload(s->machine);
-    }
+    durable_map_mark_if_lost(machine_owner(s->machine), &s->table);
     review_topics(&s->review_timer);
 }
 

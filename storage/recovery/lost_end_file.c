@@ -33,6 +33,7 @@ static enum err load(const struct opening *o, bool *is_new)
 
     if (is_replaced && l->damage == OK && o->entries == NULL) {
         l->end_lost = l->ends_at_loss = *is_new = true;
+        l->lost_epoch = MAX(l->lost_epoch, plog_epoch(l));
         return OK;
     }
     if (is_replaced) { /* it would not expire if a power failure brought it back */

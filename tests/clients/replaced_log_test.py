@@ -111,6 +111,29 @@ def the_removed_folder_of_a_coordinator_is_reported_once():
         seek_to_end(node, "t")
 
 
+def lost_queue_state_skips_no_job(loses_disk):
+    """The group starts at the end by default. A topic that is created after the loss keeps that rule."""
+    def work(topic, *options):
+        return weir(cluster.at, "share", "work", "workers", topic, "--from", "end", *options, "--", "cat")
+
+    with Cluster().set("share.coordinator.state.topic.num.partitions=1", "share.coordinator.state.topic.replication.factor=1") as cluster:
+        create(cluster, "jobs")
+        work("jobs", "--idle-timeout", "1s")
+        write(cluster, "jobs", b"waiting")
+        node = cluster.members[rows(cluster.at, "topic", "describe", "__share_group_state")[0]["partitions"][0]["leader"] - 1]
+        for member in cluster.members:
+            member.stop()
+        shutil.rmtree(node.data if loses_disk else folder(node, "__share_group_state"))
+        cluster.start()
+        assert "waiting" in work("jobs", "-n", "1", "--idle-timeout", "30s")
+        create(cluster, "later")
+        write(cluster, "later", b"old")
+        node.stop()
+        node.start()
+        assert "old" not in work("later", "--idle-timeout", "1s")
+        assert node.logged().count("queue state may be lost") == 1
+
+
 def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
     """The coordinator has no controller, so the partition that looks offline may have been recovered."""
     def fetch():
@@ -138,6 +161,8 @@ for count in 1, 2:
     tests.test(a_group_continues_at_the_end_of_an_older_copy, count)
 for how in truncate, put_back:
     tests.test(a_transaction_log_without_its_end_commits_no_part, how)
+for loses in False, True:
+    tests.test(lost_queue_state_skips_no_job, loses)
 tests.test(the_removed_folder_of_a_coordinator_is_reported_once)
 tests.test(a_fetch_of_all_offsets_withholds_only_doubtful_ones)
 tests.end()

@@ -133,8 +133,9 @@ enum err replica_found_group(struct replica *r)
 }
 
 /* A log in memory loses nothing. */
-void lost_end_include_folder(struct partition *p)
+void lost_end_save(struct partition *p, const struct image_topic *topic)
 {
+    (void)topic;
     (void)p;
 }
 
