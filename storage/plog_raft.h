@@ -85,8 +85,8 @@ int32_t plog_lost_epoch(const struct plog *l);
 bool plog_folder_was_lost(const struct plog *l);
 /* Blocks. Saves that the log has lost an end whose last leader epoch was at least `epoch`. The log fails if this cannot be saved. */
 void plog_save_lost_end(struct plog *l, int32_t epoch);
-/* Blocks. Makes the closed log in `dir` open with a lost end, because its files are not the ones that it wrote. It has no effect if the
- * log has no files, if its end is corrupt, or if a journal knows its end. Returns the errors of the disk. */
+/* Blocks. Makes the closed log in `dir` open with a lost end, because its files are not the ones that it wrote. It must have a segment or a
+ * checkpoint. This has no effect if its end is corrupt, or if a journal knows its end. Returns the errors of the disk. */
 enum err plog_mark_replaced(struct env *env, const char *dir);
 /* True if, at startup, a segment was missing although later ones existed. The next startup will not detect it again. */
 bool plog_file_was_lost(const struct plog *l);

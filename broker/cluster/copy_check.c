@@ -12,7 +12,6 @@
 #include "broker/cluster/directory_roster.h"
 #include "broker/cluster/inventory.h"
 #include "broker/core/feature_level.h"
-#include "storage/plog_raft.h"
 
 #define OUTDATED_FILE INVENTORY_FILE ".old"
 
@@ -156,18 +155,6 @@ enum err copy_check_accept(struct env *env, const char *path, const struct ident
     return e == ERR_NOSPACE ? OK : e;
 }
 
-/* An older copy of a log matches its own checkpoint, so only the inventory shows that it lacks records. */
-static enum err mark_replaced(struct env *env, const char *folder)
-{
-    const enum err e = plog_mark_replaced(env, folder);
-
-    return e == OK ? OK
-                   : fail(e,
-                          "cannot write to a log that has changed since the shutdown (%s): check "
-                          "the owner and the free space of %s",
-                          err_text(e), folder);
-}
-
 enum err copy_check_end(struct env *env, const char *path, struct identity *id, enum copy_kind kind)
 {
     char name[ENV_PATH_BYTES], outdated[ENV_PATH_BYTES];
@@ -175,7 +162,6 @@ enum err copy_check_end(struct env *env, const char *path, struct identity *id, 
     if (kind == COPY_NONE && id->inventory == 0) {
         return OK;
     }
-    TRY(inventory_find_changed_logs(env, path, id->inventory, mark_replaced));
     id->inventory = 0;
     const enum err e = identity_write(env, path, id);
 

@@ -28,7 +28,7 @@ enum err copy_check_if_copied(struct env *env, const char *path, const struct id
 enum err copy_check_accept(struct env *env, const char *path, const struct identity *id,
                            enum copy_kind kind);
 /* Removes the inventory, also from `id`, because the logs are about to change. The directory must be locked.
- * Logs that no longer end as it lists will open with a lost end. A full disk is an error only if there is such a log. */
+ * A full disk is no error. */
 enum err copy_check_end(struct env *env, const char *path, struct identity *id,
                         enum copy_kind kind);
 /* Makes a copy an ordinary directory, and removes its override. Call it when the roster says whether logs may be missing. */

@@ -14,6 +14,7 @@
 #include "broker/cluster/directory_check.h"
 #include "broker/cluster/directory_roster.h"
 #include "broker/cluster/directory_watch.h"
+#include "broker/cluster/replaced_logs.h"
 #include "broker/config/log_dirs.h"
 
 #include <stdio.h>
@@ -330,7 +331,7 @@ static enum err check_all_confirmed(const struct node *n, bool has_roster)
 }
 
 /* All copies are checked first, so that a refusal changes no directory. */
-static enum err open_all(const struct node *n, bool may_lack_logs)
+static enum err open_all(const struct node *n, const struct identity *home, bool may_lack_logs)
 {
     struct directories *all = n->directories;
     enum copy_kind kinds[DIRECTORY_COUNT_MAX] = {COPY_NONE};
@@ -348,6 +349,7 @@ static enum err open_all(const struct node *n, bool may_lack_logs)
         }
         may_lack_logs = may_lack_logs || kinds[i] == COPY_MAY_LACK_LOGS;
     }
+    TRY(replaced_logs_mark(n, home->inventory, set_offline));
     for (int i = 0; i < all->count; i++) {
         struct directory *d = &all->at[i];
 
@@ -374,7 +376,7 @@ enum err directories_open(struct node *n, struct identity *home, enum copy_kind 
     const bool may_lack_logs = home->has_roster && home_kind == COPY_MAY_LACK_LOGS;
 
     if (all == NULL) {
-        return OK;
+        return replaced_logs_mark(n, home->inventory, NULL);
     }
     TRY(home->has_roster ? roster_read(n->env, n->data_dir, &all->roster->saved) : OK);
     all->roster->copy_id = home->copy_id;
@@ -395,7 +397,7 @@ enum err directories_open(struct node *n, struct identity *home, enum copy_kind 
             "path=%s needs_feature_level=8", n->data_dir);
         return OK;
     }
-    return open_all(n, may_lack_logs);
+    return open_all(n, home, may_lack_logs);
 }
 
 /* As rejoin_set_aside() does for the home. A directory may be offline at the first startup with a rebuilt quorum. */

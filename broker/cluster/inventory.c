@@ -15,6 +15,7 @@ struct listing {
     struct env *env;
     const char *dir;
     struct buf text;
+    bool only_ends; /* see inventory_list_ends() */
 };
 
 static enum err join(const char *dir, const char *name, char out[ENV_PATH_BYTES])
@@ -45,13 +46,26 @@ static int32_t tag_of(struct bytes text)
 
 /* ---- listing ---- */
 
-static enum err add_log_file(struct listing *l, const char *name)
+/* 2 for a segment, 1 for a checkpoint, and 0 for a file that is not listed. */
+static int rank_of(const char *name)
 {
     const struct bytes text = bytes_of(name);
+
+    return bytes_find(text, '\n') >= 0            ? 0
+           : bytes_ends_with(text, BYTES(".log")) ? 2
+                                                  : bytes_ends_with(text, BYTES("checkpoint"));
+}
+
+bool inventory_is_later(const char *name, const char *than)
+{
+    return rank_of(name) != rank_of(than) ? rank_of(name) > rank_of(than) : strcmp(name, than) > 0;
+}
+
+static enum err add_log_file(struct listing *l, const char *name)
+{
     uint64_t bytes;
 
-    if (bytes_find(text, '\n') >= 0 ||
-        (!bytes_ends_with(text, BYTES(".log")) && !bytes_ends_with(text, BYTES("checkpoint")))) {
+    if (rank_of(name) == 0) {
         return OK;
     }
     TRY(size_of(l, name, &bytes));
@@ -62,6 +76,7 @@ static enum err add_log_file(struct listing *l, const char *name)
 static enum err add_folder(struct listing *l, const char *folder, int depth)
 {
     char path[ENV_PATH_BYTES];
+    const char *last = "";
     struct buf names;
 
     TRY(join(l->dir, folder, path));
@@ -70,13 +85,19 @@ static enum err add_folder(struct listing *l, const char *folder, int depth)
 
     e = e == ERR_NOT_FOUND || e == ERR_USAGE ? OK : e;
     for (size_t at = 0; e == OK && at < names.len; at += strlen((const char *)names.at + at) + 1) {
-        e = join(folder, (const char *)names.at + at, path);
-        if (e == OK) {
+        const char *name = (const char *)names.at + at;
+
+        if (depth == 0 && l->only_ends) {
+            last = inventory_is_later(name, last) ? name : last;
+        } else if ((e = join(folder, name, path)) == OK) {
             e = depth > 0 ? add_folder(l, path, depth - 1) : add_log_file(l, path);
         }
     }
+    if (*last != '\0' && join(folder, last, path) == OK) {
+        e = add_log_file(l, path);
+    }
     buf_deinit(&names);
-    return e;
+    return l->only_ends && e != ERR_NOMEM ? OK : e;
 }
 
 static enum err add_all(struct listing *l)
@@ -120,6 +141,17 @@ enum err inventory_finds_logs(struct env *env, const char *dir, bool *out)
 
     *out = l.text.len > 0;
     buf_deinit(&l.text);
+    return e;
+}
+
+enum err inventory_list_ends(struct env *env, const char *dir, struct buf *out)
+{
+    struct listing l = {.env = env, .dir = dir, .only_ends = true};
+
+    buf_init(&l.text, INVENTORY_BYTES_MAX);
+    const enum err e = add_folder(&l, "topics", LOG_FOLDER_DEPTH);
+
+    *out = l.text;
     return e;
 }
 
@@ -175,52 +207,13 @@ enum err inventory_compare(struct env *env, const char *dir, int32_t tag,
     return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
 }
 
-/* Removes the rows up to the end of the next log that has a segment with content. Returns false if there is none. */
-static bool take_last_segment(struct bytes *text, struct inventory_row *last)
-{
-    struct inventory_row row;
-    size_t folder_len = 0; /* with its slash */
-
-    for (struct bytes rest = *text; rest.len > 0 && inventory_take_row(&rest, &row) == OK &&
-                                    strncmp(row.name, last->name, folder_len) == 0;
-         *text = rest) {
-        const struct bytes name = bytes_of(row.name);
-
-        if (row.bytes > 0 && bytes_starts_with(name, BYTES("topics/")) &&
-            bytes_ends_with(name, BYTES(".log")) &&
-            (folder_len == 0 || strcmp(row.name, last->name) > 0)) {
-            *last = row;
-            folder_len = (size_t)(strrchr(row.name, '/') - row.name) + 1;
-        }
-    }
-    return folder_len > 0;
-}
-
-static bool has_changed(const struct listing *l, const struct inventory_row *row)
-{
-    uint64_t bytes;
-    const enum err e = size_of(l, row->name, &bytes);
-
-    return e == ERR_NOT_FOUND || (e == OK && bytes != (uint64_t)row->bytes);
-}
-
-enum err inventory_find_changed_logs(struct env *env, const char *dir, int32_t tag,
-                                     enum err (*found)(struct env *env, const char *folder))
+enum err inventory_read(struct env *env, const char *dir, int32_t tag, struct buf *out)
 {
     struct listing l = {.env = env, .dir = dir};
-    struct inventory_row last = {0};
-    char path[ENV_PATH_BYTES];
-    enum err e = OK;
 
     buf_init(&l.text, INVENTORY_BYTES_MAX);
-    struct bytes rest = load(&l, tag) == OK ? buf_view(&l.text) : BYTES("");
+    const enum err e = load(&l, tag);
 
-    while (e == OK && take_last_segment(&rest, &last)) {
-        if (has_changed(&l, &last) && join(dir, last.name, path) == OK) {
-            *strrchr(path, '/') = '\0';
-            e = found(env, path);
-        }
-    }
-    buf_deinit(&l.text);
+    *out = l.text;
     return e;
 }

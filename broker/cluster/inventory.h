@@ -24,9 +24,11 @@ enum err inventory_save(struct env *env, const char *dir, int32_t *tag);
 /* Returns ERR_CORRUPT, and names the first such file in `wrong`, if one is missing or has another size. Further files are allowed. */
 enum err inventory_compare(struct env *env, const char *dir, int32_t tag,
                            struct inventory_row *wrong);
-/* Calls found() with the folder of each log whose last segment is missing or has another size, and returns only its errors.
- * It skips what it cannot read, including the inventory. */
-enum err inventory_find_changed_logs(struct env *env, const char *dir, int32_t tag,
-                                     enum err (*found)(struct env *env, const char *folder));
+/* Sets *out to the saved rows, in which those of a folder are adjacent. Returns ERR_CORRUPT for another tag. Always free *out. */
+enum err inventory_read(struct env *env, const char *dir, int32_t tag, struct buf *out);
+/* Orders the files of one log: its checkpoint, and then its segments by offset. */
+bool inventory_is_later(const char *name, const char *than);
+/* Sets *out to a row for the last file that each log has now. Skips what it cannot read. Always free *out. */
+enum err inventory_list_ends(struct env *env, const char *dir, struct buf *out);
 /* Sets *out to true if any log has a segment or a checkpoint. */
 enum err inventory_finds_logs(struct env *env, const char *dir, bool *out);

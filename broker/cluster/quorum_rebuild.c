@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/copy_check.h"
+#include "broker/cluster/replaced_logs.h"
 #include "broker/config/config.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_rebuild.h"
@@ -95,6 +96,7 @@ static enum err read_metadata(struct quorum_rebuild *r)
     TRY(open_store(n));
     /* Read meta.properties again, now that the directory is locked. */
     TRY(identity_read(n->env, n->data_dir, &r->id));
+    TRY(replaced_logs_mark(n, r->id.inventory, NULL));
     TRY(copy_check_end(n->env, n->data_dir, &r->id, COPY_NONE));
     n->broker_id = r->id.node_id;
     n->directory_id = r->id.directory_id;

@@ -46,16 +46,17 @@ void lost_end_check(struct partition *p, const struct image_topic *topic)
     const struct machine_kind *kind = partition_machine_kind(p->core->node, p->topic);
 
     p->lost_epoch = plog_lost_epoch(p->log);
-    if (p->lost_epoch < 0 || !is_sole(p, now)) {
+    if (!is_sole(p, now)) {
         return;
     }
-    if (plog_end_was_lost(p->log)) {
+    if (plog_end_was_lost(p->log) || plog_folder_was_lost(p->log)) {
         p->core->stats.replica_ends_lost++;
         log_error("the only replica has lost its newest records; check the disk",
                   "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(topic->name),
                   p->key.partition, plog_end(p->log));
     }
-    if (image_allows(image, FEATURE_LEVEL_8) && (kind == NULL || kind->follows_recoveries) &&
+    if (p->lost_epoch >= 0 && image_allows(image, FEATURE_LEVEL_8) &&
+        (kind == NULL || kind->follows_recoveries) &&
         (now->replica_count == 1 || !replica_may_have_copies(&p->replica)) &&
         !plog_end_is_hidden(p->log) && mirror_is_writable(image_mirror(image, topic->id))) {
         partition_hold(p, HOLD_FOR_LOST_END, true);

@@ -12,7 +12,6 @@
 
 #define REPLACED BYTES("replaced\n")
 
-enum { NAMES_BYTES_MAX = 64 << 20 };
 enum { VERSION = 1, CRC_AT = 4, OFFSET_AT = 8, DELTA_AT = 16, EPOCH_AT = 24, FILE_BYTES = 28 };
 
 static uint32_t checksum(const uint8_t at[FILE_BYTES])
@@ -31,7 +30,9 @@ static enum err load(const struct opening *o, bool *is_new)
     TRY(small_file_read(o->env, o->dir, LOST_END_FILE, at, sizeof(at), &len));
     const bool is_replaced = bytes_equal((struct bytes){at, len}, REPLACED);
 
-    if (is_replaced && l->damage == OK && o->entries == NULL) {
+    /* The metadata log refuses to start, which must end when its missing end is restored. */
+    if (is_replaced && l->damage == OK && o->entries == NULL &&
+        (l->role != PLOG_METADATA || !l->end_lost)) {
         l->end_lost = l->ends_at_loss = *is_new = true;
         l->lost_epoch = MAX(l->lost_epoch, plog_epoch(l));
         return OK;
@@ -75,25 +76,13 @@ enum err opening_remember_lost_end(const struct opening *o)
     bool is_new = l->end_lost;
 
     l->ends_at_loss = is_new;
-    if (l->role == PLOG_METADATA) {
-        return OK;
-    }
     TRY(o->has_lost_end_file ? load(o, &is_new) : OK);
-    return is_new && l->damage == OK ? save(l, o->dir) : OK;
+    return is_new && l->damage == OK && l->role != PLOG_METADATA ? save(l, o->dir) : OK;
 }
 
 enum err plog_mark_replaced(struct env *env, const char *dir)
 {
-    struct buf names;
-
-    buf_init(&names, NAMES_BYTES_MAX);
-    const enum err e = segment_list(env, dir, &names, NULL);
-    const bool has_files = names.len > 0 || small_file_exists(env, dir, "checkpoint");
-
-    buf_deinit(&names);
-    TRY(e == ERR_NOT_FOUND ? OK : e);
-    /* A file in an empty folder would hide that the log's vote is lost too (witness.h). */
-    return has_files ? small_file_write(env, dir, LOST_END_FILE, REPLACED) : OK;
+    return small_file_write(env, dir, LOST_END_FILE, REPLACED);
 }
 
 bool plog_folder_was_lost(const struct plog *l)

@@ -5,12 +5,12 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from ask import Client
+from ask import Client, patiently
 from batch import batch, record
 from cli import rows, weir
 from cluster import Cluster, create, on_leader
 from lost_disks_test import create_on, is_reassigning, reassign
-from node import Node, Tests, until
+from node import WAIT_S, Node, Tests, until
 from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
 
 REPORT = 'newest records; check the disk" topic='
@@ -28,7 +28,7 @@ def save(node, topic, copy):
 
 
 def put_back(log, copy):
-    shutil.rmtree(log)
+    shutil.rmtree(log, ignore_errors=True)
     shutil.copytree(copy, log)
 
 
@@ -72,6 +72,73 @@ def a_group_continues_at_the_end_of_an_older_copy(replicas_at_first):
             write(cluster, "t", b"a", b"b")
             offset = until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0))
             assert committed(AnyNode(cluster), "t", 0, offset) == [b"a", b"b"]
+
+
+def only_an_older_copy_on_another_disk_is_a_loss():
+    with tempfile.TemporaryDirectory() as top, Node(f"log.dirs={top}/a,{top}/b") as node:
+        def move_to_other_disk():
+            node.stop()
+            [log] = Path(top).glob("?/topics/t/*-0")
+            target = Path(top, "b" if log.parts[-4] == "a" else "a", "topics/t", log.name)
+            os.renames(log, target)
+            log.parent.parent.mkdir(exist_ok=True)
+            return target
+
+        def produce():
+            with Client(node.at) as client:
+                patiently(client.produce, "t", 0, batch())
+
+        weir(node.at, "topic", "create", "t")
+        produce()
+        shutil.copytree(move_to_other_disk(), f"{top}/copy")
+        node.start()
+        assert REPORT not in node.log_of_this_start()
+        produce()
+        put_back(move_to_other_disk(), f"{top}/copy")
+        node.start()
+        assert REPORT + "t partition=0 end_offset=1" in node.log_of_this_start()
+
+
+def a_copy_of_a_replica_that_was_offline_is_recovered():
+    """The partition was moved to its node, so it does not start empty."""
+    with Cluster() as cluster, tempfile.TemporaryDirectory() as copy:
+        node = cluster.members[0]
+        create_on(node, [2])
+        reassign(node, [1])
+        until(lambda: not is_reassigning(node))
+        write(cluster, "t", b"kept")
+        save(node, "t", copy)
+        write(cluster, "t", b"lost")
+        node.stop()
+        log = folder(node, "t")
+        shutil.rmtree(log)
+        node.start()
+        assert REPORT + "t partition=0 end_offset=0" in node.logged()
+        node.stop()
+        put_back(log, copy)
+        node.start()
+        assert REPORT + "t partition=0 end_offset=1" in node.logged()
+        write(cluster, "t", b"new")
+        assert committed(AnyNode(cluster), "t", 0) == [b"kept", b"new"]
+
+
+def an_older_metadata_log_is_refused():
+    with Cluster() as cluster, tempfile.TemporaryDirectory() as copy:
+        node = cluster.members[0]
+        save(node, "__cluster_metadata", f"{copy}/old")
+        create_on(node, [1])
+        write(cluster, "t", b"value")
+        node.stop()
+        log = folder(node, "__cluster_metadata")
+        log.rename(f"{copy}/new")
+        put_back(log, f"{copy}/old")
+        for attempt in 1, 2:
+            node.begin()
+            assert node.process.wait(WAIT_S) != 0
+            assert node.logged().count('cause="the end of the metadata log is missing') == attempt
+        put_back(log, f"{copy}/new")
+        node.start()
+        assert committed(AnyNode(cluster), "t", 0) == [b"value"]
 
 
 def a_transaction_log_without_its_end_commits_no_part(damage):
@@ -159,6 +226,9 @@ def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
 tests = Tests()
 for count in 1, 2:
     tests.test(a_group_continues_at_the_end_of_an_older_copy, count)
+tests.test(only_an_older_copy_on_another_disk_is_a_loss)
+tests.test(a_copy_of_a_replica_that_was_offline_is_recovered)
+tests.test(an_older_metadata_log_is_refused)
 for how in truncate, put_back:
     tests.test(a_transaction_log_without_its_end_commits_no_part, how)
 for loses in False, True:
