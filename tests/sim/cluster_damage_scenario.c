@@ -171,11 +171,32 @@ static bool all_is_read(void *context)
     return true;
 }
 
-/* Stops another broker, so that this one is needed for a majority. */
+static bool has_no_rebuild(void *context)
+{
+    const struct cluster_stage *s = context;
+
+    for (int i = 0; i < s->count; i++) {
+        struct node *n = s->brokers[i].node;
+        struct uuid id = image_topic_by_name(node_core(n, 0)->image, BYTES(NODE_TOPIC))->id;
+
+        for (int32_t k = 0; k < CLUSTER_WRITERS; k++) {
+            const struct partition *p =
+                partition_find(node_core(n, core_of_partition(n, &id, k)), &id, k);
+
+            if (p == NULL || p->replica.wants_new_id) {
+                return false;
+            }
+        }
+    }
+    return cluster_stage_is_settled(context);
+}
+
+/* Stops another broker, so that this one is needed for a majority. A replica that is being rebuilt cannot vote. */
 static void check_use_of(struct cluster_stage *s, int broker)
 {
     int away = (broker + 1) % s->count;
 
+    SCENARIO_CHECK(cluster_stage_wait(s, has_no_rebuild, READ_US), "a rebuild does not finish");
     for (int i = 0; i < s->count; i++) {
         if (i != away) {
             sim_net_cut_both(s->brokers[away].machine, s->brokers[i].machine);
