@@ -2,11 +2,14 @@
  *
  * The other faults go on. Those that destroy data wait for replicas_are_redundant(), which is false until the partition has recovered
  * and has been given more replicas. With `lost_end_raft`, the partition once had two replicas, so it uses Raft.
+ * With `lost_end_copy`, its folder is replaced with an older copy instead of being truncated.
  *
  * CHECKED  The partition accepts writes again without an operator. It has every kept or newly acknowledged record, and no lost one.
  *          The group, which commits no leader epochs, skips no new record and repeats no kept one.
  *          The leader epoch never decreases, and is higher after the loss.
  */
+#include "broker/cluster/identity.h"
+#include "broker/cluster/inventory.h"
 #include "broker/core/directories.h"
 #include "broker/image/features.h"
 #include "storage/recovery/checkpoint.h"
@@ -17,7 +20,8 @@
 #include "tests/sim/script_log_dirs.h"
 #include "tests/sim/sim_disk_copy.h"
 
-#define GROUP BYTES("sole-readers")
+#define GROUP  BYTES("sole-readers")
+#define BACKUP "/backup"
 
 enum {
     OLD_RECORDS = 5,
@@ -32,8 +36,9 @@ enum {
 };
 
 struct lost_end {
-    enum { OFF, AWAITING_LOSS, RECOVERING, CONSUMING, REPLICATING, DONE } phase;
-    bool uses_raft;
+    enum { OFF, COPYING, AWAITING_LOSS, RECOVERING, CONSUMING, REPLICATING, DONE } phase;
+    bool uses_raft, uses_copy;
+    struct sim_disk *backup; /* NULL until it has the copy */
     int broker;
     struct plog_key key;
     struct script_client *client;
@@ -118,6 +123,24 @@ static const char *home_of(struct world *w, const struct lost_end *e)
     return world_text(w, "/data%d", w->cluster.brokers[e->broker].disks);
 }
 
+static const char *folder_of(struct world *w, const struct lost_end *e)
+{
+    char id[UUID_TEXT_BYTES + 1];
+
+    uuid_text(e->key.topic_id, id);
+    return world_text(w, "%s/topics/" SOLE_TOPIC "/%s-0", home_of(w, e), id);
+}
+
+static bool has_inventory(struct world *w, const struct lost_end *e)
+{
+    struct env *env = sim_node_env(w->cluster.brokers[e->broker].machine);
+    struct identity id;
+    struct inventory_row wrong;
+
+    return identity_read(env, home_of(w, e), &id) == OK &&
+           inventory_compare(env, home_of(w, e), id.inventory, &wrong) == OK;
+}
+
 static bool has_journal(struct world *w, const struct lost_end *e)
 {
     const struct sim_disk *disk = world_disk(w, e->broker);
@@ -144,25 +167,26 @@ static void truncate_segment(struct sim_disk *disk, const char *path, int64_t ke
     buf_deinit(&content);
 }
 
-/* Returns false if another fault has spoiled the shutdown. A journal could restore the records, and without a current checkpoint the
- * broker could not notice the loss. */
+/* Returns false if another fault has spoiled the shutdown. A journal could restore the records, and without a current checkpoint, or
+ * an inventory for a copy, the broker could not notice the loss. */
 static bool try_lose_end(struct world *w, const struct lost_end *e)
 {
     struct sim_disk *disk = world_disk(w, e->broker);
-    char id[UUID_TEXT_BYTES + 1], path[ENV_PATH_BYTES];
+    const char *dir = folder_of(w, e);
+    char path[ENV_PATH_BYTES];
     struct checkpoint c = {0};
     struct buf content;
 
-    uuid_text(e->key.topic_id, id);
-    const char *dir = world_text(w, "%s/topics/" SOLE_TOPIC "/%s-0", home_of(w, e), id);
-
     buf_init(&content, FILE_BYTES_MAX);
     const bool is_clean =
-        !has_journal(w, e) &&
+        !has_journal(w, e) && (!e->uses_copy || has_inventory(w, e)) &&
         sim_disk_peek(disk, world_text(w, "%s/checkpoint", dir), &content) == OK &&
         checkpoint_read(buf_view(&content), &c) == OK && c.next_offset == OLD_RECORDS;
 
-    for (uint32_t i = 0; is_clean && i < c.segment_count; i++) {
+    if (is_clean && e->uses_copy) {
+        sim_disk_copy(e->backup, BACKUP, disk, dir);
+    }
+    for (uint32_t i = 0; is_clean && !e->uses_copy && i < c.segment_count; i++) {
         const struct segment_name name = {.base = c.segments[i].base_offset};
 
         segment_path(dir, &name, ".log", path);
@@ -181,6 +205,10 @@ static void starting(struct world *w, void *state, int broker)
 {
     struct lost_end *e = state;
 
+    if (e->phase == COPYING && e->backup == NULL) {
+        e->backup = sim_node_disk(sim_node_add(w->sim, "10.0.5.32"));
+        sim_disk_copy(world_disk(w, broker), folder_of(w, e), e->backup, BACKUP);
+    }
     if (e->phase != AWAITING_LOSS || broker != e->broker || w->has_damage || !try_lose_end(w, e)) {
         return;
     }
@@ -225,6 +253,7 @@ static void draw(struct world *w, void *state)
 
     e->uses_raft = world_option(w, "lost_end_raft", 50);
     e->kept = world_pick(w, "lost_end_kept", 0, 1, 2, OLD_RECORDS - 1);
+    e->uses_copy = e->kept > 0 && world_option(w, "lost_end_copy", 40);
 }
 
 static void create_topic(struct world *w, struct lost_end *e)
@@ -249,6 +278,20 @@ static void create_topic(struct world *w, struct lost_end *e)
     }
 }
 
+static void make_copy(struct world *w, struct lost_end *e)
+{
+    const uint64_t since_us = sim_now(w->sim);
+
+    e->phase = COPYING;
+    while (e->backup == NULL) {
+        try_stop(w, e);
+        wait_to_retry(w, e, since_us);
+    }
+    while (!replicas_are_redundant_except_sole(w) || replicas_leader(w, SOLE_TOPIC, 0) == NULL) {
+        wait_to_retry(w, e, since_us);
+    }
+}
+
 /* No faults run yet, so no old record or commit can arrive after the loss. */
 static void set_up(struct world *w, void *state)
 {
@@ -265,6 +308,9 @@ static void set_up(struct world *w, void *state)
     while (e->sent < OLD_RECORDS) {
         SCENARIO_CHECK(try_write(w, e), "a write to the sole replica fails without faults");
         sim_run_for(w->sim, RETRY_US); /* a short log.roll.ms then makes several segments */
+        if (e->uses_copy && e->sent == e->kept) {
+            make_copy(w, e);
+        }
     }
     while (!script_try_commit_offset(e->client, try_coordinator(w, e), GROUP, &at_end)) {
         wait_to_retry(w, e, since_us);
