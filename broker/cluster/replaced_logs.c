@@ -5,6 +5,7 @@
 #include "broker/cluster/replaced_logs.h"
 
 #include "base/durable_file.h"
+#include "base/log.h"
 #include "base/sort.h"
 #include "broker/cluster/directory_roster.h"
 #include "broker/cluster/inventory.h"
@@ -57,6 +58,12 @@ static enum err read_ends(struct env *env, const char *dir, int32_t tag, struct 
 
     e = e == OK ? add_ends(ends, buf_view(&text)) : e;
     buf_deinit(&text);
+    if (e != OK && e != ERR_NOMEM) {
+        log_warn(
+            "cannot read the inventory, so a replaced log will not be noticed; if you have "
+            "restored one, check the offsets of its groups",
+            "path=%s error=%s", dir, err_name(e));
+    }
     return e;
 }
 
