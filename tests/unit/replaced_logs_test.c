@@ -8,7 +8,7 @@
 #include "tests/harness/test.h"
 #include "tests/sim/env_sim.h"
 
-#define HOME_LOG  "/home/topics/t/a-0"
+#define HOME_LOG  "/data/topics/t/a-0"
 #define OTHER_LOG "/other/topics/t/a-1"
 #define KEPT_LOG  "/other/topics/t/a-2"
 
@@ -28,16 +28,16 @@ static struct stopped_node set_up(struct arena *arena)
 
     s.disk = sim_node_disk(machine);
     s.node->env = sim_node_env(machine);
-    CHECK_OK(bytes_to_cstr(BYTES("/home"), s.node->data_dir, sizeof(s.node->data_dir)));
+    CHECK_OK(bytes_to_cstr(BYTES("/data"), s.node->data_dir, sizeof(s.node->data_dir)));
     s.node->directories = all;
     all->count = 2;
-    all->at[0] = (struct directory){.path = "/home"};
+    all->at[0] = (struct directory){.path = "/data"};
     all->at[1] = (struct directory){.path = "/other"};
     all->roster = ARENA_NEW(arena, struct directory_roster);
     sim_disk_put(s.disk, HOME_LOG "/0.log", BYTES("old and new"));
     sim_disk_put(s.disk, OTHER_LOG "/0.log", BYTES("old and new"));
     sim_disk_put(s.disk, KEPT_LOG "/0.log", BYTES("old"));
-    CHECK_OK(inventory_save(s.node->env, "/home", &s.home_tag));
+    CHECK_OK(inventory_save(s.node->env, "/data", &s.home_tag));
     CHECK_OK(inventory_save(s.node->env, "/other", &all->roster->members[1].inventory));
     sim_disk_put(s.disk, HOME_LOG "/0.log", BYTES("old"));
     sim_disk_put(s.disk, OTHER_LOG "/0.log", BYTES("old"));
