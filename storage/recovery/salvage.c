@@ -5,6 +5,7 @@
 #include "storage/recovery/salvage.h"
 
 #include "base/mem.h"
+#include "storage/scrub.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -12,6 +13,7 @@
 enum {
     MEMORY_BYTES = 64 << 20,
     NAMES_BYTES_MAX = 256 << 20,
+    FILES_MAX = 2 * STORE_FILES_MIN,
     INDEX_INTERVAL_BYTES = 4096,
     WHY_BYTES = 200
 };
@@ -22,6 +24,7 @@ struct salvage {
     struct buf folders;
     struct plog **logs;
     size_t count;
+    size_t *new_folders;
     enum err gap; /* why some records may not be in the segments */
     char why[WHY_BYTES];
 };
@@ -47,10 +50,41 @@ static enum err open_log(struct salvage *s, const char *folder)
         TRY(plog_open(s->store, &config, &s->logs[s->count]));
         const struct plog *l = s->logs[s->count++];
 
-        if (!plog_is_known(l) || l->failure != OK) {
+        if (!plog_is_known(l) || l->failure != OK || plog_has_corruption(l)) {
             s->gap = ERR_IO;
             (void)snprintf(s->why, sizeof(s->why), "%.150s is damaged, or its disk is full",
                            folder);
+        }
+    }
+    return OK;
+}
+
+static bool starts_in_journal(const struct recovered_log *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->entries[i].kind == JOURNAL_APPEND && !l->entries[i].done) {
+            return l->entries[i].segment_base == 0 && l->entries[i].position == 0;
+        }
+    }
+    return false;
+}
+
+/* Call it when the logs with folders are open. */
+static enum err open_new_logs(struct salvage *s)
+{
+    struct store_recovery *r = s->config.recovery;
+    char id[UUID_TEXT_BYTES + 1], folder[ENV_PATH_BYTES];
+
+    map_for_each(&r->logs, link)
+    {
+        const struct recovered_log *l = CONTAINER_OF(link, const struct recovered_log, link);
+
+        if (!recovery_is_known(r, &l->key) && starts_in_journal(l)) {
+            uuid_text(l->key.topic_id, id);
+            (void)snprintf(folder, sizeof(folder), "%.512s/" SALVAGE_FOLDER "/%s-%d",
+                           s->config.data_dir, id, l->key.partition);
+            TRY(open_log(s, folder));
+            (*s->new_folders)++;
         }
     }
     return OK;
@@ -75,7 +109,7 @@ static void look_for_gaps(struct salvage *s)
                 uuid_text(l->key.topic_id, id);
                 (void)snprintf(s->why, sizeof(s->why),
                                "a new or deleted partition has no folder; to get its records, "
-                               "create topics/unknown/%s-%d and try again",
+                               "create " SALVAGE_FOLDER "/%s-%d and try again",
                                id, l->key.partition);
             }
         }
@@ -99,6 +133,7 @@ static enum err replay(struct salvage *s)
     for (size_t at = 0; at < s->folders.len; at += strlen((const char *)s->folders.at + at) + 1) {
         TRY(open_log(s, (const char *)s->folders.at + at));
     }
+    TRY(s->new_folders != NULL ? open_new_logs(s) : OK);
     look_for_gaps(s);
     store_recover_keep_others(c->recovery);
     enum err e = store_recover_end(c->recovery);
@@ -110,10 +145,14 @@ static enum err replay(struct salvage *s)
     return e != OK || s->gap == OK ? e : fail(s->gap, "%s", s->why);
 }
 
-enum err salvage_directory(struct env *env, const char *path)
+enum err salvage_directory(struct env *env, const char *path, size_t *new_folders)
 {
-    struct salvage s = {.config = {.env = env, .data_dir = path, .memory_bytes_max = MEMORY_BYTES}};
+    struct salvage s = {.config = {.env = env,
+                                   .data_dir = path,
+                                   .memory_bytes_max = MEMORY_BYTES,
+                                   .files_max = FILES_MAX}};
 
+    s.new_folders = new_folders;
     buf_init(&s.folders, NAMES_BYTES_MAX);
     const enum err e = replay(&s);
 

@@ -21,14 +21,25 @@ int command_log_replay(struct cli *c)
                         "will ever start from this directory again, add --force",
                         path);
     }
-    const enum err e = salvage_directory(c->env, path);
+    size_t new_folders = 0;
+    const enum err e =
+        salvage_directory(c->env, path, role == DIRECTORY_ROLE_FURTHER ? NULL : &new_folders);
 
+    if (new_folders > 0) {
+        cli_note(c,
+                 "logs that had no folder are in %s/" SALVAGE_FOLDER
+                 ", named by topic id and partition",
+                 path);
+    }
     if (e == ERR_EXISTS) {
         return cli_fail(c, CLI_REFUSED, "a broker is using %s: stop it first", path);
     }
     if (e != OK) {
         return cli_fail(c, CLI_PARTLY, "the segments may still lack records: %s", err_reason());
     }
-    cli_note(c, "the segments in %s now have all its records", path);
+    cli_note(
+        c,
+        "the segments in %s now have the records of its journal; check them with 'weir log verify'",
+        path);
     return CLI_OK;
 }
