@@ -2,7 +2,8 @@
  *
  * The file names the remaining end, so it expires with the next record. The log's owner has until then to handle the loss, however often
  * the node restarts. The content is a version, a CRC-32C, the end offset, the count of internal entries and the lost epoch.
- * plog_mark_replaced() does not know the end, so it writes REPLACED instead.
+ * plog_mark_replaced() does not know the end, so it writes REPLACED instead. So does an operator who restores the folder
+ * (docs/recovery.md).
  */
 #include "base/crc32c.h"
 #include "base/durable_file.h"
@@ -31,7 +32,7 @@ static enum err load(const struct opening *o, bool *is_new)
     const bool is_replaced = bytes_equal((struct bytes){at, len}, REPLACED);
 
     /* The metadata log refuses to start, which must end when its missing end is restored. */
-    if (is_replaced && l->damage == OK && o->entries == NULL &&
+    if (is_replaced && l->damage == OK && !o->floor.known &&
         (l->role != PLOG_METADATA || !l->end_lost)) {
         l->end_lost = l->ends_at_loss = *is_new = true;
         l->lost_epoch = MAX(l->lost_epoch, plog_epoch(l));

@@ -8,9 +8,9 @@ from pathlib import Path
 from ask import Client, patiently
 from batch import batch, record
 from cli import rows, weir
-from cluster import Cluster, create, on_leader
+from cluster import Cluster, create, kill_nodes, on_leader
 from lost_disks_test import create_on, is_reassigning, reassign
-from node import WAIT_S, Node, Tests, until
+from node import WAIT_S, WEIR, Node, Tests, run, until
 from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
 
 REPORT = 'newest records; check the disk" topic='
@@ -72,6 +72,72 @@ def a_group_continues_at_the_end_of_an_older_copy(replicas_at_first):
             write(cluster, "t", b"a", b"b")
             offset = until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0))
             assert committed(AnyNode(cluster), "t", 0, offset) == [b"a", b"b"]
+
+
+def mark_restored(log):
+    (log / "lost-end").write_text("replaced\n")
+
+
+def a_marked_copy_is_recovered_after_a_crash(trims):
+    """The node has no inventory. A trim leaves a journal entry that does not show the log's end."""
+    with Cluster().set("offsets.topic.num.partitions=1") as cluster, tempfile.TemporaryDirectory() as copy:
+        node = cluster.members[0]
+        create_on(node, [1])
+        write(cluster, "t", b"first", b"kept")
+        save(node, "t", copy)
+        write(cluster, "t", b"lost")
+        seek_to_end(cluster, "t")
+        node.stop()
+        node.start()
+        if trims:
+            weir(cluster.at, "topic", "trim", "t", "--to", "1", "--yes")
+        kill_nodes(cluster, 1)
+        put_back(folder(node, "t"), copy)
+        mark_restored(folder(node, "t"))
+        node.start()
+        write(cluster, "t", b"a", b"b")
+        assert until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0)) == 2
+
+
+def a_partition_is_restored_from_the_journal_of_a_copy():
+    """No log has a folder yet, and there are more logs than file descriptors."""
+    partitions = 300
+    with Node() as node, tempfile.TemporaryDirectory() as copy:
+        weir(node.at, "topic", "create", "t", "-p", str(partitions))
+        with Client(node.at) as client:
+            for partition in reversed(range(partitions)):
+                patiently(client.produce, "t", partition, batch(records=record(value=b"kept")))
+        node.kill9()
+        shutil.copytree(f"{node.data}/data", copy, dirs_exist_ok=True)
+        for _ in range(2):
+            run("prlimit", "--nofile=200", WEIR, "log", "replay", "--force", copy)
+        node.start()
+        weir(node.at, "produce", "t", "-p", "0", "lost")
+        node.stop()
+        log = folder(node, "t")
+        assert len(list(Path(copy).glob(f"topics/*/{log.name.removesuffix('0')}*/*.log"))) == partitions
+        put_back(log, *Path(copy).glob(f"topics/*/{log.name}"))
+        mark_restored(log)
+        node.start()
+        with Client(node.at) as client:
+            patiently(client.produce, "t", 0, batch(records=record(value=b"new")))
+            assert committed(client, "t", 0) == [b"kept", b"new"]
+
+
+def a_replay_onto_older_segments_fails():
+    with Node() as node, tempfile.TemporaryDirectory() as copy:
+        weir(node.at, "topic", "create", "t")
+        weir(node.at, "produce", "t", "copied")
+        save(node, "t", copy)
+        weir(node.at, "produce", "t", "missing")
+        node.stop()
+        node.start()
+        weir(node.at, "produce", "t", "journaled")
+        node.kill9()
+        log = folder(node, "t")
+        put_back(log, copy)
+        run(WEIR, "log", "replay", "--force", f"{node.data}/data", expect=6)
+        run(WEIR, "log", "verify", str(log), expect=7)
 
 
 def only_an_older_copy_on_another_disk_is_a_loss():
@@ -226,6 +292,10 @@ def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
 tests = Tests()
 for count in 1, 2:
     tests.test(a_group_continues_at_the_end_of_an_older_copy, count)
+for with_trim in False, True:
+    tests.test(a_marked_copy_is_recovered_after_a_crash, with_trim)
+tests.test(a_partition_is_restored_from_the_journal_of_a_copy)
+tests.test(a_replay_onto_older_segments_fails)
 tests.test(only_an_older_copy_on_another_disk_is_a_loss)
 tests.test(a_copy_of_a_replica_that_was_offline_is_recovered)
 tests.test(an_older_metadata_log_is_refused)
