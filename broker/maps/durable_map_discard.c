@@ -12,6 +12,7 @@
 #include "broker/partition/machine.h"
 #include "broker/partition/remote_log.h"
 #include "protocol/batch_builder.h"
+#include "protocol/wire.h"
 #include "storage/plog_raft.h"
 #include "storage/scrub.h"
 
@@ -19,7 +20,7 @@ enum { MARKS_BYTES_MAX = 32 << 20 };
 
 struct marks {
     struct core *core;
-    /* Markers that this table has are not written again; NULL if all state is discarded. */
+    /* The remaining state; NULL if all state is discarded. */
     const struct durable_map_table *table;
     struct batch_builder builder;
     struct buf record, batch;
@@ -42,13 +43,21 @@ static enum err add_mark(struct marks *m, struct uuid topic_id, int32_t partitio
                                    .bytes = BYTES("")};
     const struct stored_partition *stored =
         m->table == NULL ? NULL : durable_map_table_partition(m->table, topic_id, partition);
+    const struct stored_group *old =
+        stored == NULL ? NULL : durable_map_table_group(m->table, stored, r.bytes);
+    uint8_t time[sizeof(uint64_t)];
 
-    if (stored != NULL && durable_map_table_group(m->table, stored, r.bytes) != NULL) {
-        return OK;
-    }
-    TRY(add_record(m, &r));
+    TRY(old == NULL ? add_record(m, &r) : OK);
+    wire_store_u64(time, (uint64_t)m->core->wall_ms);
     r.type = DURABLE_MAP_RECORD_ENTRY;
+    r.group_id = old == NULL ? r.group_id : old->id;
+    r.bytes = (struct bytes){time, m->table == NULL ? 0 : sizeof(time)};
     return add_record(m, &r);
+}
+
+int64_t durable_map_lost_ms(struct bytes marker)
+{
+    return marker.len == sizeof(uint64_t) ? (int64_t)wire_load_u64(marker.at) : 0;
 }
 
 static bool needs_marks(const struct partition *p)

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
+#include "broker/maps/durable_map_discard.h"
 #include "broker/queues/retention_guard.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_import.h"
@@ -513,6 +514,7 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
 
     if (group.len == 0) {
         l->has_lost_state = true;
+        l->finished.state_lost_ms = durable_map_lost_ms(value);
         return OK;
     }
     if (key == SHARE_ENTRY_DELETION) {

@@ -29,6 +29,7 @@ enum {
     ACTIVE_BYTES_MIN = 1 << 20,
     ACTIVE_QUIET_MS = 1000,
     FOLLOWER_INDEX_MS = 10 * 1000, /* time for followers to read the ids of new records */
+    LOST_STATE_HOLD_MS = 60 * 60 * 1000,
     SURVEY_PARTITIONS_MAX = 256,
 };
 
@@ -61,6 +62,16 @@ static int64_t ids_held_from(const struct partition *p, int64_t end)
                : end;
 }
 
+/* The coordinators may have lost a group too, which then exists again only when its workers return. The time is from another clock. */
+static bool awaits_lost_groups(const struct share_leader *l)
+{
+    const struct partition *p = l->partition;
+    const int64_t lost_ms = l->finished.state_lost_ms, now_ms = p->core->wall_ms;
+
+    return lost_ms > 0 && lost_ms > now_ms - LOST_STATE_HOLD_MS &&
+           lost_ms < now_ms + LOST_STATE_HOLD_MS && !store_is_full(plog_store(p->log));
+}
+
 /* Returns true if the queue has a group, and each group that the metadata names has state here. An SNS topic needs no group. */
 static bool has_all_groups(struct share_leader *l)
 {
@@ -88,7 +99,7 @@ static int64_t finished_end(struct share_leader *l, int64_t end)
     struct share_summary summary;
 
     if (!p->settings.queue.deletes_finished || partition_check_epoch(p, -1) != KAFKA_NONE ||
-        mirror_access(p) != MIRROR_WRITABLE || !has_all_groups(l)) {
+        mirror_access(p) != MIRROR_WRITABLE || !has_all_groups(l) || awaits_lost_groups(l)) {
         return plog_start(p->log);
     }
     share_for_each_group(l, sp)

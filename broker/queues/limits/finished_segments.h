@@ -19,7 +19,8 @@ struct finished_check {
     int64_t end;       /* the records below this offset are to be deleted */
     uint64_t pause_us; /* before the next check; it grows while checks delete nothing */
     uint64_t logged_us;
-    bool is_thorough; /* the active segment may go even if it is small or was just written */
+    int64_t state_lost_ms; /* durable_map_lost_ms(); set when the state is loaded */
+    bool is_thorough;      /* the active segment may go even if it is small or was just written */
     struct forwarded_copies *copies;
     struct timer timer;
     struct list_link link; /* while QUEUED or SURVEYING */
