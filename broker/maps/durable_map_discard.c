@@ -51,7 +51,7 @@ static enum err add_mark(struct marks *m, struct uuid topic_id, int32_t partitio
     wire_store_u64(time, (uint64_t)m->core->wall_ms);
     r.type = DURABLE_MAP_RECORD_ENTRY;
     r.group_id = old == NULL ? r.group_id : old->id;
-    r.bytes = (struct bytes){time, m->table == NULL ? 0 : sizeof(time)};
+    r.bytes = (struct bytes){time, sizeof(time)};
     return add_record(m, &r);
 }
 
@@ -142,8 +142,10 @@ void durable_map_mark_if_lost(struct partition *p, const struct durable_map_tabl
                   err_name(e), err_cause(e));
         return;
     }
-    log_warn("queue state may be lost; share groups without state start at the oldest record",
-             "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+    log_warn(
+        "queue state may be lost; share groups without state start at the oldest record, and "
+        "finished jobs are kept for an hour",
+        "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
     machine_reload(p->machine);
 }
 

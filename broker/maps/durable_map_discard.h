@@ -25,5 +25,5 @@ bool durable_map_lacks_marks(const struct partition *p);
 /* If so, writes the same markers as durable_map_discard() and reloads the machine, but discards no state. The machine must be active,
  * with `table` as its state. Errors are logged. */
 void durable_map_mark_if_lost(struct partition *p, const struct durable_map_table *table);
-/* Returns the wall-clock time that durable_map_mark_if_lost() has stored as a marker's value, or 0 for any other marker. */
+/* Returns the wall-clock time of the loss from a marker's value, or 0 if an older release has written it. */
 int64_t durable_map_lost_ms(struct bytes marker);

@@ -5,6 +5,7 @@
 #include "broker/queues/share_import.h"
 
 #include "broker/image/link_checkpoints.h"
+#include "broker/maps/durable_map_discard.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_export.h"
@@ -241,6 +242,25 @@ static void delete_unlisted(const struct share_import *m, struct share_leader *l
     }
 }
 
+/* Copies the marker of broker/maps/durable_map_discard.h. The later of two losses applies. */
+static void import_marker(struct share_leader *l, struct bytes entries)
+{
+    struct durable_map_change put;
+    const int64_t lost_ms =
+        durable_map_change_next(&entries, &put) == OK && put.kind == DURABLE_MAP_PUT
+            ? durable_map_lost_ms(put.bytes)
+            : 0;
+
+    if (lost_ms > l->finished.state_lost_ms) {
+        l->finished.state_lost_ms = lost_ms;
+        durable_map_put(l->stored, BYTES(""), 0, put.bytes);
+    } else if (l->finished.state_lost_ms == 0) {
+        durable_map_put(l->stored, BYTES(""), 0, BYTES("lost"));
+    }
+    l->has_lost_state = true;
+    share_leader_prove(l);
+}
+
 /* Stops early if the changes so far must be committed first. */
 static enum kafka_error import_groups(struct share_import *m, struct share_leader *l)
 {
@@ -255,10 +275,8 @@ static enum kafka_error import_groups(struct share_import *m, struct share_leade
             share_leader_prove(l);
             return KAFKA_NONE;
         }
-        if (g->group_id.len == 0) { /* the marker of broker/maps/durable_map_discard.h */
-            durable_map_put(l->stored, g->group_id, 0, BYTES("lost"));
-            l->has_lost_state = true;
-            share_leader_prove(l);
+        if (g->group_id.len == 0) {
+            import_marker(l, g->entries);
             continue;
         }
         const bool continues = m->rest.len > 0;
