@@ -3,7 +3,7 @@
  * The file names the remaining end, so it expires with the next record. The log's owner has until then to handle the loss, however often
  * the node restarts. The content is a version, a CRC-32C, the end offset, the count of internal entries and the lost epoch.
  * plog_mark_replaced() does not know the end, so it writes REPLACED instead. So does an operator who restores the folder
- * (docs/recovery.md).
+ * (docs/recovery.md), so a file of any other size than FILE_BYTES counts as that mark.
  */
 #include "base/crc32c.h"
 #include "base/durable_file.h"
@@ -24,12 +24,12 @@ static uint32_t checksum(const uint8_t at[FILE_BYTES])
 static enum err load(const struct opening *o, bool *is_new)
 {
     struct plog *l = o->log;
-    uint8_t at[FILE_BYTES];
+    uint8_t at[FILE_BYTES + 1];
     char path[ENV_PATH_BYTES];
     size_t len;
 
     TRY(small_file_read(o->env, o->dir, LOST_END_FILE, at, sizeof(at), &len));
-    const bool is_replaced = bytes_equal((struct bytes){at, len}, REPLACED);
+    const bool is_replaced = len != FILE_BYTES;
 
     /* The metadata log refuses to start, which must end when its missing end is restored. */
     if (is_replaced && l->damage == OK && !o->floor.known &&
@@ -45,8 +45,7 @@ static enum err load(const struct opening *o, bool *is_new)
     if (l->damage != OK) {
         return OK;
     }
-    if (len != sizeof(at) || wire_load_u32(at) != VERSION ||
-        wire_load_u32(at + CRC_AT) != checksum(at) ||
+    if (wire_load_u32(at) != VERSION || wire_load_u32(at + CRC_AT) != checksum(at) ||
         wire_load_u64(at + OFFSET_AT) != (uint64_t)l->end.offset) {
         (void)env_unlink(o->env, small_file_path(o->dir, LOST_END_FILE, path));
         return OK;
@@ -84,6 +83,15 @@ enum err opening_remember_lost_end(const struct opening *o)
 enum err plog_mark_replaced(struct env *env, const char *dir)
 {
     return small_file_write(env, dir, LOST_END_FILE, REPLACED);
+}
+
+bool folder_is_marked_replaced(struct env *env, const char *dir)
+{
+    uint8_t at[FILE_BYTES + 1];
+    size_t len;
+
+    return small_file_read(env, dir, LOST_END_FILE, at, sizeof(at), &len) == OK &&
+           len != FILE_BYTES;
 }
 
 bool plog_folder_was_lost(const struct plog *l)

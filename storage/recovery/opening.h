@@ -102,3 +102,5 @@ void opening_mark_corrupt(struct opening *o, struct segment *g);
 /* lost_end_file.c: saves a new loss of the log's end, or restores an earlier one. Call it before the checkpoint is replaced. Blocks, and
  * returns the errors of the disk. */
 enum err opening_remember_lost_end(const struct opening *o);
+/* Blocks. True if the log has the mark of plog_mark_replaced(), and has not been opened since. */
+bool folder_is_marked_replaced(struct env *env, const char *dir);

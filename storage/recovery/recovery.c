@@ -521,8 +521,16 @@ static void strays_work(struct store_job *j)
     const struct buf *dirs = &CONTAINER_OF(j, struct strays_job, job)->dirs;
 
     for (size_t at = 0; at < dirs->len; at += strlen((const char *)dirs->at + at) + 1) {
-        (void)remove_dir(j->env, (const char *)dirs->at + at,
-                         true); /* found again by the next start */
+        const char *dir = (const char *)dirs->at + at;
+
+        if (folder_is_marked_replaced(j->env, dir)) {
+            log_warn(
+                "a restored folder belongs to no replica of this node; rename or remove it "
+                "(docs/recovery.md)",
+                "path=%s", dir);
+        } else {
+            (void)remove_dir(j->env, dir, true); /* the next startup retries */
+        }
     }
 }
 

@@ -74,8 +74,32 @@ def a_group_continues_at_the_end_of_an_older_copy(replicas_at_first):
             assert committed(AnyNode(cluster), "t", 0, offset) == [b"a", b"b"]
 
 
-def mark_restored(log):
-    (log / "lost-end").write_text("replaced\n")
+def mark_restored(log, text="replaced\n"):
+    (log / "lost-end").write_text(text)
+
+
+def any_mark_is_accepted():
+    with Node() as node:
+        weir(node.at, "topic", "create", "t")
+        for text in "", "replaced", "replaced\r\n", "replaced\n" * 5:
+            weir(node.at, "produce", "t", "value")
+            node.stop()
+            mark_restored(folder(node, "t"), text)
+            node.start()
+            assert REPORT in node.log_of_this_start(), repr(text)
+
+
+def a_copy_with_another_name_is_kept():
+    with Node() as node:
+        weir(node.at, "topic", "create", "t")
+        weir(node.at, "produce", "t", "value")
+        node.stop()
+        copy = shutil.copytree(folder(node, "t"), folder(node, "t").with_name("B" * 21 + "A-0"))
+        for _ in range(2):
+            node.start()
+            until(lambda: "belongs to no replica" in node.log_of_this_start())
+            node.stop()
+        assert list(copy.glob("*.log"))
 
 
 def a_marked_copy_is_recovered_after_a_crash(trims):
@@ -296,6 +320,8 @@ for with_trim in False, True:
     tests.test(a_marked_copy_is_recovered_after_a_crash, with_trim)
 tests.test(a_partition_is_restored_from_the_journal_of_a_copy)
 tests.test(a_replay_onto_older_segments_fails)
+tests.test(any_mark_is_accepted)
+tests.test(a_copy_with_another_name_is_kept)
 tests.test(only_an_older_copy_on_another_disk_is_a_loss)
 tests.test(a_copy_of_a_replica_that_was_offline_is_recovered)
 tests.test(an_older_metadata_log_is_refused)
