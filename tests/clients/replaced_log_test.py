@@ -7,10 +7,12 @@ from pathlib import Path
 
 from ask import Client, patiently
 from batch import batch, record
-from cli import rows, weir
+from cli import retry, rows, weir
 from cluster import Cluster, create, kill_nodes, on_leader
+from links import small_node, values
 from lost_disks_test import create_on, is_reassigning, reassign
 from node import WAIT_S, WEIR, Node, Tests, run, until
+from standby_test import PROMOTE, follow
 from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
 
 REPORT = 'newest records; check the disk" topic='
@@ -291,6 +293,35 @@ def lost_queue_state_skips_no_job(loses_disk):
         assert node.logged().count("queue state may be lost") == 1
 
 
+def finished_jobs_stay_after_a_discard_of_queue_state(on_standby):
+    """Queues that are created after the loss show when finished jobs would have been deleted."""
+    def add_job(node, queue):
+        weir(node.at, "topic", "create", queue, "-c", "weir.queue=true", "-c", "weir.queue.delete.finished=true")
+        weir(node.at, "share", "create", queue, queue)
+        weir(node.at, "produce", queue, "job")
+
+    prompt = "log.retention.check.interval.ms=100"
+    with small_node(prompt) as node, small_node(prompt) as standby:
+        add_job(node, "jobs")
+        node.stop()
+        [segment] = folder(node, "__share_group_state").glob("*.log")
+        segment.write_bytes(segment.read_bytes()[:-4] + b"junk")
+        node.start()
+        retry(node.at, "topic", "trim", "__share_group_state", "--to", "end", "--yes")
+        if on_standby:
+            follow(standby, node)
+            weir(standby.at, *PROMOTE)
+        active = standby if on_standby else node
+        active.stop()
+        active.start()
+        weir(active.at, "share", "work", "jobs", "jobs", "-n", "1", "--", "true")
+        for queue in "a", "b", "c":
+            add_job(active, queue)
+            weir(active.at, "share", "work", queue, queue, "-n", "1", "--", "true")
+            until(lambda queue=queue: values(active.at, queue) == [])
+        assert values(active.at, "jobs") == ["job"]
+
+
 def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
     """The coordinator has no controller, so the partition that looks offline may have been recovered."""
     def fetch():
@@ -329,6 +360,8 @@ for how in truncate, put_back:
     tests.test(a_transaction_log_without_its_end_commits_no_part, how)
 for loses in False, True:
     tests.test(lost_queue_state_skips_no_job, loses)
+for promoted in False, True:
+    tests.test(finished_jobs_stay_after_a_discard_of_queue_state, promoted)
 tests.test(the_removed_folder_of_a_coordinator_is_reported_once)
 tests.test(a_fetch_of_all_offsets_withholds_only_doubtful_ones)
 tests.end()
