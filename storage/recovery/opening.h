@@ -39,7 +39,7 @@ struct opening {
     bool there; /* a checkpoint file exists */
     bool believed;
     bool has_lost_end_file;
-    bool control; /* the journals hold entries other than appends, or the log is being rewritten */
+    bool control; /* a new checkpoint is needed, as after journal entries other than appends */
     int64_t start;
     struct redo_floor floor;
     int64_t now_ms; /* the stamp for data whose time is unknown */

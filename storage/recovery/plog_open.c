@@ -416,17 +416,25 @@ static void indexes_may_go(struct plog *l)
     }
 }
 
-/* An empty last segment is one that was created and never synced. */
-static void drop_empty_last(struct opening *o)
+/* Deletes an empty last segment, which usually was created and never synced. If it is the only one, a checkpoint must keep its offset,
+ * and a log without segments gets a checkpoint only if it has Raft state. */
+static enum err drop_empty_last(struct opening *o)
 {
-    struct segment *g = plog_last_segment(o->log);
+    struct plog *l = o->log;
+    struct segment *g = plog_last_segment(l);
     char path[ENV_PATH_BYTES];
 
-    if (g != NULL && g->summary.bytes == 0 && o->log->damage == OK) {
-        segment_path(o->dir, &g->name, ".log", path);
-        (void)env_unlink(o->env, path);
-        segment_drop(g);
+    if (g == NULL || g->summary.bytes > 0 || l->damage != OK) {
+        return OK;
     }
+    if (l->segments.len == 1 && l->end.offset > 0 && l->raft == NULL) {
+        TRY(raft_get(l));
+        o->control = true;
+    }
+    segment_path(o->dir, &g->name, ".log", path);
+    (void)env_unlink(o->env, path);
+    segment_drop(g);
+    return OK;
 }
 
 /* A log whose end is damaged is left as it was found, but the journals with its note go. */
@@ -573,7 +581,7 @@ static enum err open_steps(struct opening *o)
     TRY(recover_producers(o, &has_producers));
     TRY(opening_scan(o));
     TRY(spill_at_open(l, true));
-    drop_empty_last(o);
+    TRY(drop_empty_last(o));
     l->end_lost = l->end.offset + l->end.delta < durable_end;
     int64_t first =
         list_empty(&l->segments)

@@ -365,3 +365,27 @@ TEST(a_log_whose_records_are_all_deleted_keeps_its_end_through_any_power_loss)
         work_end(h, sim);
     }
 }
+
+TEST(a_log_whose_only_segment_is_empty_keeps_its_offset)
+{
+    struct sim *sim;
+    struct storage_host *h = host_or_die(&sim);
+
+    CHECK_OK(storage_stop(h));
+    sim_disk_put(sim_node_disk(h->node),
+                 "/data/topics/topic-0/782rkHhWRBKqAAAAAAAAAA-1/00000000000000000040.log",
+                 BYTES(""));
+    h->logs[1].damaged = true;
+    CHECK_OK(storage_start(h, 1));
+    CHECK_EQ(plog_end(h->logs[1].log), 40);
+    CHECK_OK(storage_crash_and_restart(h, 1, false));
+    CHECK_EQ(plog_start(h->logs[1].log), 40);
+    CHECK_EQ(plog_end(h->logs[1].log), 40);
+    h->logs[1].model.end = 40;
+    append(h, 1, 100);
+    storage_settle(h);
+    CHECK_OK(storage_crash_and_restart(h, 1, true));
+    CHECK_OK(plog_state(h->logs[1].log));
+    CHECK_EQ(plog_end(h->logs[1].log), 41);
+    end(h, sim);
+}
