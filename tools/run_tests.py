@@ -39,6 +39,7 @@ PATIENT = ("env", "CK_TIMEOUT_MULTIPLIER=4")  # a unit test shares its core with
 SCRIPT_TARGETS = ("weir", "weir_unit_failing", "weir_rdkafka", "weir_record_load", "weir_rdkafka_load", "weir_queue_load", "weir_sqs_load",
                   "weir_object_client", "weir_failing_memory")
 FAILURE_LINES_SHOWN = 100
+FAILURE_CHARS_REPEATED = 600
 # Sanitizers make the simulators four times slower, so most seeds run without them. Scenarios of whole clusters get a tenth of the
 # seeds, and a scenario gets no further seed once it has had so many events. 300,000 take about a second without sanitizers.
 SANITIZED_SIM_SEEDS, SIM_SEEDS, SIM_EVENTS = 4, 30, 70_000
@@ -71,6 +72,7 @@ class Totals:
     failed: int = 0
     skipped: int = 0
     failed_steps: list[str] = field(default_factory=list)
+    first_failures: list[str] = field(default_factory=list)
     skip_reasons: list[str] = field(default_factory=list)
 
 
@@ -231,6 +233,8 @@ class Run:
         self.totals.skip_reasons += [f"{step.name}: {why}" for why in re.findall(r"^skipped:? +(.*)", output, re.MULTILINE)]
         if failed:
             self.totals.failed_steps.append(step.name)
+            if first := re.search(r"^FAILED +(.*(?:\n(?!ok ).*)*)", output, re.MULTILINE):
+                self.totals.first_failures.append(f"  {step.name}: {first[1][:FAILURE_CHARS_REPEATED].rstrip()}")
             print("\n".join(output.splitlines()[-FAILURE_LINES_SHOWN:]))
         else:
             self.times.seconds[step.name] = (time.monotonic() - step.started, cpu_seconds)
@@ -273,7 +277,7 @@ def summarise(totals: Totals, run: Run) -> None:
         print("Skipped (tests/README.md lists what each test needs):")
         print("\n".join(f"  {reason}" for reason in totals.skip_reasons))
     if totals.failed_steps:
-        print(f"Failed: {', '.join(totals.failed_steps)}. Their whole output is in {run.logs}.")
+        print(f"Failed: {', '.join(totals.failed_steps)}. Their whole output is in {run.logs}.", *totals.first_failures, sep="\n")
     print(f"The tests took {time.monotonic() - run.began:.0f} s and {run.cpu_seconds:.0f} s of CPU; {run.times.file} has each step's times.")
     print(f"{totals.passed} passed, {totals.failed} failed" + (f", {totals.skipped} skipped" if totals.skipped else ""))
 

@@ -52,6 +52,11 @@ def a_step_fails_without_its_last_line_or_with_a_bad_status(folder):
     assert sorted(totals.failed_steps) == ["absent", "signal", "silent", "status"], totals
 
 
+def the_summary_repeats_the_first_failure_of_a_step(folder):
+    output = "ok      one\nFAILED  two\n  at line 5\nok      three\n2 passed, 1 failed"
+    assert run(folder, script("step", f"print({output!r})")).first_failures == ["  step: two\n  at line 5"]
+
+
 def new_steps_start_first_and_then_the_longest(folder):
     (folder / "times.txt").write_text("step wall cpu\nshort 1 9\nlong 5 1\n")
     order = [step.name for step in Times(folder).longest_first([script(name, "") for name in ("short", "long", "new")])]
@@ -69,7 +74,7 @@ def only_comments_and_layout_are_ignored():
 def main():
     tests = Tests()
     for test in (the_cpu_time_of_an_orphan_counts, a_step_fails_without_its_last_line_or_with_a_bad_status,
-                 new_steps_start_first_and_then_the_longest):
+                 the_summary_repeats_the_first_failure_of_a_step, new_steps_start_first_and_then_the_longest):
         with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
             tests.test(test, pathlib.Path(folder))
     tests.test(only_comments_and_layout_are_ignored)
