@@ -70,6 +70,11 @@ class Member:
             status, self.process = self.end(how), None
             assert status == 0 or how != signal.SIGTERM, f"node {self.number} exited with {status}:\n{self.logged()[-LOG_END:]}"
 
+    def freeze(self):
+        """Returns once all threads have stopped. They keep running until the thread that takes the signal is scheduled."""
+        self.process.send_signal(signal.SIGSTOP)
+        until(lambda: os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT), f"node {self.number} has stopped")
+
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 

@@ -82,7 +82,7 @@ def a_preferred_replica_that_is_behind_leads_when_it_has_caught_up(cluster):
         def states():
             return [p for p in partitions_of(client, "late") if p["replica_nodes"][0] == late.number]
 
-        late.process.send_signal(signal.SIGSTOP)
+        late.freeze()
         try:
             until(lambda: all(p["leader_id"] not in (-1, late.number) and late.number not in p["isr_nodes"] for p in states()),
                        "other nodes do not take over")

@@ -4,7 +4,6 @@
 Kills come without a pause before the next command: what the cluster settles in a moment, nobody should see.
 """
 import json
-import os
 import re
 import signal
 import subprocess
@@ -111,14 +110,13 @@ def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):
 def a_leader_that_hangs_is_not_described_as_the_leader(cluster):
     until(partial(is_healthy, cluster.at))
     leader = rows(cluster.at, "partition", "list", "orders")[0]["leader"]
-    at, process = cluster.members[leader % NODES].at, cluster.members[leader - 1].process
-    process.send_signal(signal.SIGSTOP)
+    at, frozen = cluster.members[leader % NODES].at, cluster.members[leader - 1]
+    frozen.freeze()
     try:
-        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
         describe = partial(attempt, at, "topic", "describe", "orders", "--timeout", "3", "-o", "json")
         topics = until(lambda: json.loads(describe().stdout or "[]"), "a description")
     finally:
-        process.send_signal(signal.SIGCONT)
+        frozen.process.send_signal(signal.SIGCONT)
     assert leader not in [p["leader"] for topic in topics for p in topic["partitions"]], topics
     until(partial(is_healthy, at))
 

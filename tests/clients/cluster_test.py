@@ -170,8 +170,7 @@ def a_leader_without_a_majority_shows_no_end_below_the_consumer(cluster):
     with Client(leader.at) as client:
         try:
             for member in others:
-                member.process.send_signal(signal.SIGSTOP)
-                os.waitpid(member.process.pid, os.WUNTRACED)
+                member.freeze()
             client.produce("alone", 0, batch(), acks=1)
             answer = client.fetch("alone", 0, 1)
             raise AssertionError(f"a consumer at offset 1 is shown the end {answer['high_watermark']}")

@@ -100,7 +100,7 @@ def nothing_is_torn_by_a_node_that_sleeps(cluster, rounds, count):
         for i in range(rounds):
             transactor.wait_for(transactor.wait_for(0) + 1)
             member = cluster.members[i % NODES]
-            member.process.send_signal(signal.SIGSTOP)
+            member.freeze()
             try:
                 transactor.wait_for(transactor.wait_for(0) + 3)
             finally:

@@ -381,6 +381,7 @@ def an_old_broker_stops_a_failover():
         subscribe(east, "orders", "unmarked")
         assert_all_refuse(west, f"Broker {west.brokers[0].number} still runs version 0.2.0")
         install(west, WEIR, *west.brokers)
+        await_groups(west)
         follow(west, refusal(west, *FAILOVER))
         weir(west.at, *FAILOVER)
         assert offsets(west.brokers[0], "unmarked") == {0: 0, 1: 0, 2: 0}
@@ -392,8 +393,9 @@ def a_broker_that_does_not_respond_may_be_old():
         link(west, east)
         until(lambda: mirror(west.at, "dr", "orders"))
         running, frozen = west.brokers
-        retry(west.at, "topic", "create", "both", "-r", "2")  # succeeds once both brokers have registered
-        frozen.process.send_signal(signal.SIGSTOP)
+        with Client(running.at) as client:
+            until(lambda: len(client.call("metadata", 1, topics=[])["brokers"]) == 2, "both brokers to be unfenced")
+        frozen.freeze()
         try:
             assert f"Broker {frozen.number} does not report" in ask(running)["error_message"]
         finally:

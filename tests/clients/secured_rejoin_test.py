@@ -65,7 +65,7 @@ def cluster_action_by_acl_with_mutual_tls():
 
         replace_disk(third)
         for member in founders[:2]:
-            member.process.send_signal(signal.SIGSTOP)  # so that the empty node stays empty
+            member.freeze()  # so that the empty node stays empty
         third.begin()
         until(lambda: third.logged().count("ready in") == 2, "the empty node listens")
         assert is_turned_away(third, "CONTROLLER", cluster.ca.context(cluster.ca.issue("alice")), "without ClusterAction")
@@ -143,7 +143,7 @@ def a_node_that_is_behind_does_not_refuse_users():
                 replace_disk(third)
             cluster.weir(first, "user", "create", user, stdin="secret\n")
             for member in first, second:
-                member.process.send_signal(signal.SIGSTOP)
+                member.freeze()
             third.begin()
             until(lambda n=starts: third.logged().count("ready in") == n, "the node listens")
             assert login_at(third, user, "secret") == login_at(third, "token", "hmac", ",tokenauth=true") == "closed"
@@ -165,7 +165,7 @@ def start_alone_with_an_empty_disk(cluster):
     *others, last = cluster.members
     replace_disk(last)
     for member in others:
-        member.process.send_signal(signal.SIGSTOP)
+        member.freeze()
     last.begin()
     until(lambda: last.logged().count("ready in") == 2, "the empty node listens")
 

@@ -13,7 +13,7 @@ from links import SMALL, small_node, values
 from node import WEIR, Node, Tests, until
 from releases import LAST, LAST_LEVEL
 from standby_limits_test import join
-from standby_test import switch
+from standby_test import notes, switch
 
 SETTING = "weir.replay.until.ms"
 FROM_TOPIC = 1
@@ -36,7 +36,8 @@ def upgraded_standby(*options, loses_source_first=True):
         restart(west)
         retry(west.at, "topic", "create", "probe", "-c", FOREVER)  # succeeds once the feature level has risen
         if not loses_source_first:
-            await_round(east, west, "read")
+            until(lambda: "cannot tell" not in notes(west), "a reading of the groups, which fails while the coordinator loads")
+            await_round(east, west, "stored")
             east.kill9()
         retry(west.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
         yield west
