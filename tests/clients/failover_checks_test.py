@@ -43,6 +43,10 @@ def ask(node, name="alter_mirrors", **fields):
         return client.ask(api(name), 0, {"name": "dr", **fields})
 
 
+def await_groups(west):
+    until(lambda: "cannot tell" not in notes(west), "the link's first copy of the groups")
+
+
 def await_round(east, west, name):
     """The round that creates the second mirror begins after a whole round has ended."""
     for topic in (f"{name}-1", f"{name}-2"):

@@ -15,6 +15,7 @@ from controllers_test import SeparateRoles
 from failover_checks_test import (
     FAILOVER,
     ask,
+    await_groups,
     await_round,
     leave_uncommitted,
     link,
@@ -36,10 +37,6 @@ def positions(west):
     """Leaves out the empty partition."""
     found = [offsets(west.brokers[0], group) for group in ("classic", "modern")]
     return [(group.get(0), group.get(1)) for group in found]
-
-
-def await_groups(west):
-    until(lambda: "cannot tell" not in notes(west), "the link's first copy of the groups")
 
 
 @contextlib.contextmanager

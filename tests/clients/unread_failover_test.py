@@ -7,13 +7,13 @@ import time
 from ask import Client
 from cli import REFUSED, retry, rows, weir
 from cluster import Cluster
-from failover_checks_test import FAILOVER, await_round, link, restart
+from failover_checks_test import FAILOVER, await_groups, await_round, link, restart
 from first_offsets_test import DELETE
 from links import SMALL, small_node, values
 from node import WEIR, Node, Tests, until
 from releases import LAST, LAST_LEVEL
 from standby_limits_test import join
-from standby_test import notes, switch
+from standby_test import switch
 
 SETTING = "weir.replay.until.ms"
 FROM_TOPIC = 1
@@ -36,7 +36,7 @@ def upgraded_standby(*options, loses_source_first=True):
         restart(west)
         retry(west.at, "topic", "create", "probe", "-c", FOREVER)  # succeeds once the feature level has risen
         if not loses_source_first:
-            until(lambda: "cannot tell" not in notes(west), "a reading of the groups, which fails while the coordinator loads")
+            await_groups(west)
             await_round(east, west, "stored")
             east.kill9()
         retry(west.at, "topic", "trim", "orders", "-p", "0", "--to", "1", "--yes")
