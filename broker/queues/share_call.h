@@ -86,7 +86,8 @@ struct share_part_attempt {
     int32_t record_count;
     size_t bytes_ready; /* the bytes that are ready if they are fewer than bytes_min, or else 0 */
     bool is_busy;       /* the search for records is not finished */
-    bool stores_locks, did_park, did_unpark;
+    bool awaits_commit; /* the records may be sent only after the group's state is committed */
+    bool did_park, did_unpark;
 };
 
 /* The fields of a part that the partition's core owns. A part is parked while it waits there for

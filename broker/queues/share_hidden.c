@@ -33,7 +33,7 @@ void share_hidden_lock(struct share_spans *s, struct share_span *span,
 
 void share_hidden_undo(struct share_spans *s, struct share_span *span)
 {
-    ASSERT(span->state == SHARE_RECORD_HIDDEN && span->delivery_count > 0);
+    ASSERT(span_is_held(span) && span->delivery_count > 0);
     span->delivery_count--;
     if (span->delivery_count == 0) {
         span->first_received_ms = span->received_ms = 0;

@@ -21,7 +21,7 @@ struct share_hiding {
 /* Hides an available span and counts the delivery. */
 void share_hidden_lock(struct share_spans *s, struct share_span *span,
                        const struct share_hiding *hiding);
-/* Makes a hidden span available again, as if its last delivery had not happened. */
+/* Makes a hidden or locked span available again, as if its last delivery had not happened. */
 void share_hidden_undo(struct share_spans *s, struct share_span *span);
 /* Applies a receipt of the group's current state epoch. If memory runs out, sets s->failed, and the result has no meaning. */
 enum share_receipt_result

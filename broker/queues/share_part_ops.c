@@ -9,6 +9,7 @@
 #include "broker/image/backup_restore.h"
 #include "broker/partition/remote_log.h"
 #include "broker/queues/share_acquire.h"
+#include "broker/queues/share_decision.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_hidden.h"
 #include "broker/queues/share_leader.h"
@@ -306,7 +307,7 @@ static bool is_unrepeated_receipt(const struct share_span *span)
 }
 
 /* Makes the records of a reply that will not be sent available again, unless a receive may have been repeated since. */
-static void undo_stored(struct share_partition *sp, const struct share_part *part)
+static void undo_delivery(struct share_partition *sp, const struct share_part *part)
 {
     const struct share_acquired *at = (const void *)part->attempt.acquired_ranges.at;
     bool is_receive = part->call->receive.is_wanted;
@@ -315,7 +316,7 @@ static void undo_stored(struct share_partition *sp, const struct share_part *par
         for (struct share_span *span = share_spans_from(&sp->state, at[i].first_offset);
              span != NULL && span->last <= at[i].last_offset;
              span = share_spans_from(&sp->state, span->last + 1)) {
-            if (span->state == SHARE_RECORD_HIDDEN &&
+            if ((is_receive ? span->state == SHARE_RECORD_HIDDEN : span_is_held(span)) &&
                 span->delivery_count == at[i].delivery_count &&
                 (is_receive ? is_unrepeated_receipt(span) : span_has_member(span))) {
                 share_hidden_undo(&sp->state, span);
@@ -325,7 +326,7 @@ static void undo_stored(struct share_partition *sp, const struct share_part *par
     share_partition_changed(sp);
 }
 
-static void locks_stored(struct share_waiter *w, enum kafka_error error)
+static void state_committed(struct share_waiter *w, enum kafka_error error)
 {
     struct share_part *part = CONTAINER_OF(w, struct share_part, on_partition.acquire_waiter);
     struct share_leader *l =
@@ -333,7 +334,7 @@ static void locks_stored(struct share_waiter *w, enum kafka_error error)
     struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, part->call->group);
 
     if (sp != NULL && sp->state_epoch == part->result.state_epoch) {
-        undo_stored(sp, part);
+        undo_delivery(sp, part);
     }
     end_wait(part, error);
 }
@@ -405,7 +406,9 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
         acquire_if_enough(sp, part);
     }
     part->result.state_epoch = sp->state_epoch;
-    part->attempt.stores_locks = call->receive.is_wanted || sp->settings.stores_locks;
+    part->attempt.awaits_commit =
+        call->receive.is_wanted || sp->settings.stores_locks ||
+        (sp->state.dropped_in > sp->state.committed && share_decision_uses_keys(sp));
     if (part->attempt.record_count == 0 && part->result.error == KAFKA_NONE &&
         part->attempt.is_first && part->attempt.bytes_ready == 0 && !part->result.is_ready) {
         share_part_park(call->receive.is_wanted ? &sp->parked_receives : &sp->parked, part);
@@ -434,9 +437,9 @@ void share_part_acquire(struct partition_op *op, struct partition *p)
         share_part_park(&l->parked, part);
     }
     part->on_partition.waits = 1;
-    if (part->attempt.record_count > 0 && part->attempt.stores_locks) {
+    if (part->attempt.record_count > 0 && part->attempt.awaits_commit) {
         part->on_partition.waits++;
-        part->on_partition.acquire_waiter.done = locks_stored;
+        part->on_partition.acquire_waiter.done = state_committed;
         share_leader_await(l, &part->on_partition.acquire_waiter);
     }
     if (part->attempt.record_count > 0 && replica_is_replicated(&p->replica)) {

@@ -287,6 +287,9 @@ void share_spans_give_up(struct share_spans *s, struct share_span *span, enum sh
                                                   [SHARE_CAUSE_OVERFLOW] = SHARE_OVERFLOWED};
 
     s->outcomes[outcomes[cause]] += (uint64_t)span_size(span);
+    if (span->key == NULL) {
+        s->dropped_in = s->generation;
+    }
     if (cause == SHARE_CAUSE_EXPIRED ? !share_keeps_expired(s->settings)
                                      : s->settings->dead_letter_topic.len == 0) {
         s->outcomes[SHARE_DISCARDED] += (uint64_t)span_size(span);

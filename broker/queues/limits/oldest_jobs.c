@@ -179,6 +179,7 @@ static void end_found(struct oldest *o)
         share_spans_give_up(s, span, SHARE_CAUSE_OVERFLOW);
     } else {
         s->outcomes[SHARE_OVERFLOWED]++;
+        s->dropped_in = s->generation;
         share_spans_finish(s, span);
     }
 }
