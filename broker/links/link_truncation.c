@@ -4,6 +4,7 @@
  */
 #include "broker/links/link_truncation.h"
 
+#include "broker/controller/reassignment.h"
 #include "broker/controller/takeover.h"
 #include "broker/image/leaders.h"
 
@@ -27,14 +28,28 @@ static bool has_replica(const struct image_topic *topic, const struct mirror_rec
                                 (uint64_t)mirror->truncating_replicas.at[index]);
 }
 
-static void name_replicas(const struct image_topic *topic, struct mirror_record *mirror,
-                          struct arena *arena)
+/* A new partition epoch voids the reports of a leader that has not seen the truncation yet. */
+static void fence_reassignment(struct metadata *m, const struct image_topic *topic, int32_t index)
+{
+    const struct image_partition now = topic->partitions[index];
+
+    if (reassignment_is_running(&now)) {
+        metadata_put_partition_change(m, topic, index, &now);
+    }
+}
+
+static void name_replicas(struct metadata *m, const struct image_topic *topic,
+                          struct mirror_record *mirror, struct arena *arena)
 {
     const struct int64_array named = int64_array_new(arena, mirror->partitions.len);
 
     for (int32_t i = 0; i < named.len; i++) {
-        named.at[i] = has_replica(topic, mirror, i) ? mirror->truncating_replicas.at[i]
-                                                    : choose_replica(topic, i);
+        if (has_replica(topic, mirror, i)) {
+            named.at[i] = mirror->truncating_replicas.at[i];
+        } else {
+            named.at[i] = choose_replica(topic, i);
+            fence_reassignment(m, topic, i);
+        }
     }
     mirror->truncating_replicas = named;
 }
@@ -56,7 +71,7 @@ void link_truncation_begin(struct metadata *m, struct mirror_record *mirror, con
     for (int32_t i = 0; i < mirror->partitions.len; i++) {
         mirror->partitions.at[i].end_offset = ends[i];
     }
-    name_replicas(topic, mirror, arena);
+    name_replicas(m, topic, mirror, arena);
 }
 
 void link_truncation_update(struct metadata *m, struct mirror_record *mirror, struct arena *arena)
@@ -64,7 +79,7 @@ void link_truncation_update(struct metadata *m, struct mirror_record *mirror, st
     const struct image_topic *topic = image_topic_by_id(metadata_draft(m), mirror->topic_id);
 
     if (mirror_is_truncating(mirror) && mirror->state == MIRROR_REVERSING) {
-        name_replicas(topic, mirror, arena);
+        name_replicas(m, topic, mirror, arena);
         return;
     }
     /* An unreplicated log takes its leader epoch from the metadata, and the reused offsets need a new one. */

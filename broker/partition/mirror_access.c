@@ -38,6 +38,17 @@ int64_t mirror_generation(const struct partition *p)
     return image_version(p->core->image) > generation ? MAX(generation, epoch) : epoch;
 }
 
+uint64_t mirror_truncating_replica(const struct partition *p)
+{
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+
+    if (record == NULL || p->key.partition >= record->truncating_replicas.len ||
+        plog_mirror(p->log, NULL).generation >= record->epoch) {
+        return 0;
+    }
+    return (uint64_t)record->truncating_replicas.at[p->key.partition];
+}
+
 int64_t mirror_promotion_due(const struct partition *p)
 {
     const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);

@@ -28,6 +28,8 @@ bool quorum_was_rebuilt_since(const struct core *c, int64_t offset);
 bool mirror_is_orphan(const struct partition *p);
 /* Returns the generation with which the leader must call mirror_log_end() now, or 0. */
 int64_t mirror_promotion_due(const struct partition *p);
+/* Returns the id of the replica that must begin a truncation which this log has not had yet, or 0. */
+uint64_t mirror_truncating_replica(const struct partition *p);
 /* For a partition that was just restored from the object store, returns the offset with which the leader must call
  * partition_start_at() now; otherwise 0. Until then the partition is MIRROR_WRITABLE_SOON. */
 int64_t restored_start_due(const struct partition *p);

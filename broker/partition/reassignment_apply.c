@@ -26,6 +26,7 @@
 #include "broker/partition/copy_space.h"
 #include "broker/partition/leadership.h"
 #include "broker/partition/lost_end.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/partition/partition_observer.h"
 #include "broker/partition/takeover_watch.h"
 #include "broker/replica/replica_assignment.h"
@@ -433,13 +434,28 @@ static void allow_promotion(struct partition *p, const struct image_partition *n
     }
 }
 
+/* Another voter may have begun a truncation unnoticed. It returns with the current membership, and needs a majority of those voters
+ * (broker/replica/replica_truncation.h). So only a change that removes it may proceed. */
+static bool awaits_truncation(const struct partition *p, const struct replica_member *wanted,
+                              int count)
+{
+    const uint64_t first = mirror_truncating_replica(p);
+
+    for (int i = 0; first != 0 && first != p->replica.id && i < count; i++) {
+        if (wanted[i].id == first) {
+            return is_voter(&p->replica, first);
+        }
+    }
+    return false;
+}
+
 static void advance_reassignment(struct partition *p, const struct image_partition *now)
 {
     struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
     int count = wanted_of(now, wanted);
     uint64_t successor = first_eligible(p, wanted, count);
 
-    if (partition_holds_lost_end(p)) {
+    if (partition_holds_lost_end(p) || awaits_truncation(p, wanted, count)) {
         return;
     }
     if (successor == 0) {

@@ -10,6 +10,7 @@
  *            entry (raft_start.first_term), and with it all records that were kept.
  *         4. The new leader needs a majority of the current voters. From then on the replicas that have not truncated commit nothing.
  *            Until then they may elect a leader, so the caller must keep the log read-only.
+ *         5. Such a leader completes no reassignment that keeps the first replica, which needs the votes of the former members.
  * EPOCH   The leader epoch rises, so consumers and durable maps can tell which offsets were reused.
  * LEVEL   FEATURE_LEVEL_5.
  * OWNER   The core of the replica.

@@ -10,6 +10,7 @@
 #include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
 #include "broker/partition/remote_log.h"
+#include "broker/replica/raft_group_internal.h"
 #include "protocol/reused_offsets.h"
 #include "storage/plog_discard.h"
 #include "tests/sim/command.h"
@@ -40,7 +41,7 @@ struct reversal_world {
     struct script_client *on_east, *on_west;
     struct command how;
     enum kind kind;
-    int32_t replicas;
+    int32_t replicas, spare_brokers;
     int absent; /* a broker that is down, or -1 */
     int first;  /* the leader before the truncation */
     bool is_disturbed, needs_recovery, erases_soon;
@@ -138,7 +139,7 @@ static void begin(struct reversal_world *w, struct scenario_run *run)
     const char *const *more = of_kind[w->kind];
 
     w->east = (struct cluster_stage){.run = run,
-                                     .count = BROKERS,
+                                     .count = BROKERS + w->spare_brokers,
                                      .settings = w->erases_soon ? settings : settings + 2,
                                      .bucket = bucket_new(run->sim)};
     w->on_east = script_client_begin(&w->east);
@@ -374,6 +375,119 @@ SCENARIO(reversal_truncates_every_replica_and_keeps_the_rest, 0)
     SCENARIO_CHECK(strstr(health, "histories") == NULL, "the truncation looks like a loss: %s",
                    health);
     end(w);
+    log_level_set(level);
+}
+
+/* ---- a reassignment during the truncation ---- */
+
+static void isolate_when_truncating(void *world)
+{
+    enum { POLL_US = 100 };
+    struct reversal_world *w = world;
+    const struct partition *p = script_replica(w->on_east, w->first, TOPIC, 0);
+
+    if (p->replica.group->truncation.term == 0) {
+        (void)sim_after(w->east.run->sim, POLL_US, isolate_when_truncating, w);
+        return;
+    }
+    for (int i = 0; i < w->east.count; i++) {
+        if (i != w->first) {
+            sim_net_cut_both(w->east.brokers[w->first].machine, w->east.brokers[i].machine);
+        }
+    }
+    w->is_disturbed = true;
+}
+
+static bool has_only_replicas(const struct reversal_world *w, const struct script_topic *target)
+{
+    int matching = 0, count = 0;
+
+    for (int i = 0; i < target->replicas; i++) {
+        matching += script_replica(w->on_east, target->brokers[i], TOPIC, 0) != NULL;
+    }
+    for (int i = 0; i < w->east.count; i++) {
+        count += script_replica(w->on_east, i, TOPIC, 0) != NULL;
+    }
+    return matching == target->replicas && count == matching;
+}
+
+static void diverge_with_spare_brokers(struct reversal_world *w, struct scenario_run *run)
+{
+    w->replicas = BROKERS;
+    w->spare_brokers = 2;
+    begin(w, run);
+    write_some(w, w->on_east);
+    (void)must(w, "link status dr " TOPIC " --wait 1m" WEST);
+    (void)must(w, "link promote dr --quiet-time 100ms --wait 1m" WEST);
+    const int64_t common_end = w->end;
+
+    write_some(w, w->on_east);
+    w->end = common_end;
+    write_some(w, w->on_west);
+    w->first = script_leader(w->on_east, TOPIC, 0);
+}
+
+static void finish_move_and_reversal(struct reversal_world *w, const struct script_topic *target)
+{
+    sim_net_heal_all(w->east.run->sim);
+    for (int i = 0; !has_only_replicas(w, target); i++) {
+        SCENARIO_CHECK(i < TRIES, "the move does not end");
+        script_sleep(w->on_east, SECOND_US);
+    }
+    (void)must(w, REVERSE);
+    (void)must(w, "link promote dr --quiet-time 100ms --wait 2m" EAST);
+    for (int i = 0; i < BROKERS; i++) {
+        check_replica(w, target->brokers[i]);
+    }
+    end(w);
+}
+
+/* The isolated replica needs the votes of the replicas that the move removes, unless it is removed itself. */
+SCENARIO(reversal_survives_a_move_while_the_truncating_replica_is_isolated, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct reversal_world *w = ARENA_NEW(run->arena, struct reversal_world);
+    const bool keeps_first = run->seed % 3 != 0;
+
+    log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    diverge_with_spare_brokers(w, run);
+    isolate_when_truncating(w);
+    (void)command_run(&w->how, REVERSE);
+    SCENARIO_CHECK(w->is_disturbed, "the leader has not begun a truncation");
+    const int32_t other = (w->first + 1) % BROKERS;
+    const struct script_topic target = {
+        TOPIC, 1, {3, 4, keeps_first ? w->first : other}, BROKERS, {NULL}};
+
+    script_reassign(w->on_east, &target);
+    script_sleep(w->on_east, 30 * (uint64_t)SECOND_US);
+    SCENARIO_CHECK(keeps_first ||
+                       script_replica(w->on_east, (other + 1) % BROKERS, TOPIC, 0) == NULL,
+                   "the move waits for a replica that it removes");
+    finish_move_and_reversal(w, &target);
+    log_level_set(level);
+}
+
+SCENARIO(reversal_voids_older_reports_of_a_running_move, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct reversal_world *w = ARENA_NEW(run->arena, struct reversal_world);
+
+    log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    diverge_with_spare_brokers(w, run);
+    const struct script_topic target = {TOPIC, 1, {w->first, 3, 4}, BROKERS, {NULL}};
+
+    sim_node_power_off(w->east.brokers[4].machine);
+    cluster_stage_down(&w->east, w->absent = 4);
+    script_reassign(w->on_east, &target);
+    script_sleep(w->on_east, 15 * (uint64_t)SECOND_US);
+    const int32_t epoch = script_replica(w->on_east, w->first, TOPIC, 0)->image_epoch;
+
+    (void)command_run(&w->how, REVERSE);
+    SCENARIO_CHECK(is_truncating(w) &&
+                       script_replica(w->on_east, w->first, TOPIC, 0)->image_epoch > epoch,
+                   "a report with partition epoch %d would still complete the move", epoch);
+    bring_back(w);
+    finish_move_and_reversal(w, &target);
     log_level_set(level);
 }
 
