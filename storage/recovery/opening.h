@@ -1,7 +1,7 @@
 /* storage/recovery/opening.h: the state of a log while it is being opened. Internal to storage.
  *
  *     plog_open.c   the steps, file names and checkpoint      opening_scan.c   scans the files past the checkpoint
- *     plog_redo.c   replays the journal into the files
+ *     plog_redo.c   replays the journal into the files       opening_checkpoint.c   replaces the checkpoint
  */
 #pragma once
 
@@ -41,6 +41,7 @@ struct opening {
     bool has_lost_end_file;
     bool control; /* a new checkpoint is needed, as after journal entries other than appends */
     int64_t start;
+    struct segment_name empty_file; /* the only segment, if it is empty; base 0: none */
     struct redo_floor floor;
     int64_t now_ms; /* the stamp for data whose time is unknown */
     int64_t append_ms,
@@ -81,6 +82,11 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
 /* Queues a new checkpoint for a log that has journal entries. It durably replaces the old checkpoint before the journals are removed. If
  * that fails, the log fails. Blocks. Can fail with ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
+
+/* -- defined in opening_checkpoint.c -- */
+/* Blocks. Replaces or removes the checkpoint if it no longer describes the log, and then deletes o->empty_file. Returns ERR_NOMEM or the
+ * errors of the disk. */
+enum err opening_replace_checkpoint(struct opening *o);
 
 /* -- defined in opening_producers.c -- */
 /* Blocks. Sets the log's producers to their state at the beginning of `first`, which is one of o->names. `header` is that segment's, or

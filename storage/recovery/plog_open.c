@@ -416,8 +416,8 @@ static void indexes_may_go(struct plog *l)
     }
 }
 
-/* Deletes an empty last segment, which usually was created and never synced. If it is the only one, a checkpoint must keep its offset,
- * and a log without segments gets a checkpoint only if it has Raft state. */
+/* Deletes an empty last segment, which usually was created and never synced. If it is the only one, its file stays until a checkpoint
+ * has its offset. A log without segments gets a checkpoint only if it has Raft state. */
 static enum err drop_empty_last(struct opening *o)
 {
     struct plog *l = o->log;
@@ -427,81 +427,16 @@ static enum err drop_empty_last(struct opening *o)
     if (g == NULL || g->summary.bytes > 0 || l->damage != OK) {
         return OK;
     }
-    if (l->segments.len == 1 && l->end.offset > 0 && l->raft == NULL) {
+    if (l->segments.len == 1 && l->end.offset > 0) {
         TRY(raft_get(l));
-        o->control = true;
+        o->empty_file = g->name;
+        o->control = o->control || !o->believed || o->checkpoint.segment_count > 0;
+    } else {
+        segment_path(o->dir, &g->name, ".log", path);
+        (void)env_unlink(o->env, path);
     }
-    segment_path(o->dir, &g->name, ".log", path);
-    (void)env_unlink(o->env, path);
     segment_drop(g);
     return OK;
-}
-
-/* A log whose end is damaged is left as it was found, but the journals with its note go. */
-static bool has_note_to_keep(const struct plog *l)
-{
-    return plog_note(l).len > 0 && plog_end_is_hidden(l);
-}
-
-/* No node starts without a part of its metadata, and the next attempt must find that they are missing, too. */
-static bool lacks_metadata(const struct plog *l)
-{
-    return l->role == PLOG_METADATA && (l->end_lost || l->folder_lost);
-}
-
-static enum err remove_checkpoint(const struct opening *o)
-{
-    char path[ENV_PATH_BYTES];
-    const enum err e = env_unlink(o->env, small_file_path(o->dir, "checkpoint", path));
-
-    return e == OK || e == ERR_NOT_FOUND ? sync_once(env_sync_dir(o->env, o->dir)) : e;
-}
-
-/* Cuts and log starts of the journals stand in a new checkpoint before the journals go. It is synced with all that was
- * written at this start, so that thousands of logs do not wait for that one by one. Where the old one may hold the only copy
- * of a log start or a note, the new one must be durable before it is renamed. The metadata log does not wait for others,
- * because its failure must end the startup.
- *
- * A checkpoint beyond a lost end must not survive a power failure: once the files have grown again, it would look valid. */
-static enum err replace_checkpoint(struct opening *o)
-{
-    struct plog *l = o->log;
-    int file = -1;
-
-    TRY(opening_remember_lost_end(o));
-    if (l->end_lost && l->damage == OK && !lacks_metadata(l) && list_empty(&l->segments) &&
-        l->raft == NULL) {
-        return remove_checkpoint(o);
-    }
-    if ((l->damage != OK && !has_note_to_keep(l)) || lacks_metadata(l) ||
-        (list_empty(&l->segments) && l->raft == NULL) ||
-        (!o->control && (o->believed || !o->there))) {
-        return OK;
-    }
-    TRY(l->dir_made ? OK : log_dirs_make(o->env, o->dir));
-    l->dir_made = true;
-    TRY(checkpoint_take(l));
-    bool is_precious = (o->there && l->start > 0) || l->raft != NULL || l->end_lost;
-    bool is_deferred = is_precious && o->entries != NULL && l->role != PLOG_METADATA;
-    enum err e = is_deferred ? recovery_checkpoint(o, buf_view(&l->checkpoint))
-                             : checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
-
-    buf_deinit(&l->checkpoint);
-    buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);
-    if (e != OK || is_deferred) {
-        return e;
-    }
-    if (is_precious) {
-        e = sync_once(env_sync(o->env, file));
-    }
-    if (e == OK) {
-        e = checkpoint_publish(o->env, o->dir);
-    }
-    if (e != OK || o->entries == NULL) {
-        (void)env_close(o->env, file);
-        return e == OK && l->end_lost ? sync_once(env_sync_dir(o->env, o->dir)) : e;
-    }
-    return recovery_redone(o->recovery, o->entries, file, o->dir, l->store->files_max);
 }
 
 /* It never had records, or lost all of them before they were acknowledged. */
@@ -514,7 +449,7 @@ static enum err open_empty(struct opening *o)
     }
     l->start = l->end.offset;
     l->stable = l->flying = l->journaled = l->end;
-    return replace_checkpoint(o);
+    return opening_replace_checkpoint(o);
 }
 
 /* Does nothing if the checkpoint will provide the producers of the deleted segments, or if *is_done. */
@@ -595,7 +530,7 @@ static enum err open_steps(struct opening *o)
     l->stable = l->flying = l->journaled = l->end;
     l->flushed_at = l->end.at;
     indexes_may_go(l);
-    return replace_checkpoint(o);
+    return opening_replace_checkpoint(o);
 }
 
 static enum err open_log(struct store *s, struct plog *l)

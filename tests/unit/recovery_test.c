@@ -1,4 +1,5 @@
 /* tests/unit/recovery_test.c: what a start makes of journals, locks and directories it finds. */
+#include "base/mem.h"
 #include "storage/journal/journal_format.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
@@ -366,16 +367,56 @@ TEST(a_log_whose_records_are_all_deleted_keeps_its_end_through_any_power_loss)
     }
 }
 
-TEST(a_log_whose_only_segment_is_empty_keeps_its_offset)
+static void stop_with_empty_segment(struct storage_host *h)
 {
-    struct sim *sim;
-    struct storage_host *h = host_or_die(&sim);
-
     CHECK_OK(storage_stop(h));
     sim_disk_put(sim_node_disk(h->node),
                  "/data/topics/topic-0/782rkHhWRBKqAAAAAAAAAA-1/00000000000000000040.log",
                  BYTES(""));
     h->logs[1].damaged = true;
+}
+
+/* Returns false if the startup has ended before the fault. */
+static bool start_with_fault(struct storage_host *h, uint64_t nth, bool is_crash)
+{
+    sim_disk_crash_in(sim_node_disk(h->node), is_crash ? nth : 0);
+    (void)mem_fail_nth(is_crash ? 0 : nth);
+    const enum err e = storage_start(h, 1);
+    const uint64_t left = mem_fail_nth(0);
+
+    sim_disk_crash_in(sim_node_disk(h->node), 0);
+    return is_crash ? e != OK : left == 0;
+}
+
+TEST(a_failed_startup_keeps_the_offset_of_an_empty_segment)
+{
+    enum { SEEDS = 4, FAULTS_MAX = 2000 };
+
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        bool has_failed = true;
+
+        for (uint64_t nth = 1; has_failed; nth++) {
+            struct sim_profile profile = work_rough();
+            struct sim *sim = sim_new(seed * FAULTS_MAX + nth, &profile);
+            struct storage_host *h = storage_host_new(sim, sim_node_add(sim, "10.0.0.1"));
+
+            CHECK(nth < FAULTS_MAX);
+            CHECK_OK(storage_start(h, 1));
+            stop_with_empty_segment(h);
+            has_failed = start_with_fault(h, nth, seed > 0);
+            CHECK_OK(storage_crash_and_restart(h, 1, true));
+            CHECK_EQ(plog_end(h->logs[1].log), 40);
+            work_end(h, sim);
+        }
+    }
+}
+
+TEST(a_log_whose_only_segment_is_empty_keeps_its_offset)
+{
+    struct sim *sim;
+    struct storage_host *h = host_or_die(&sim);
+
+    stop_with_empty_segment(h);
     CHECK_OK(storage_start(h, 1));
     CHECK_EQ(plog_end(h->logs[1].log), 40);
     CHECK_OK(storage_crash_and_restart(h, 1, false));
