@@ -4,6 +4,9 @@
  */
 #include "tests/sim/operator/procedures.h"
 
+#include "broker/core/node.h"
+#include "broker/peers/peer_identity.h"
+
 enum { DELAY_US_MAX = 10 * SECOND_US, OUTAGE_US_MAX = 10 * SECOND_US, SETTLED_SECONDS = 5 };
 
 static void come_back(void *estate)
@@ -84,12 +87,29 @@ void store_outage_with_elections(struct estate *e)
     come_back(e);
 }
 
+/* Below feature level 5, only a later manifest tells the next leader that a restored log was compared with the store. Until then the
+ * leader rightly waits for the store, and uploads pause after the restore. */
+static void await_manifests_after_restore(struct estate *e)
+{
+    enum { UPLOAD_PAUSE_MS = 30 * 1000 };
+
+    for (int i = 0; e->is_level_4 && i < e->primary->stage.count; i++) {
+        const struct node *n = e->primary->stage.brokers[i].node;
+
+        if (n != NULL && n->history != NULL && n->history->restored_ms > 0) {
+            estate_sleep(e, UPLOAD_PAUSE_MS);
+            return;
+        }
+    }
+}
+
 bool run_store_outage(struct estate *e)
 {
     if (!estate_is_tiered(e->primary)) {
         return false;
     }
     store_outage_end(e);
+    await_manifests_after_restore(e);
     go_down(e);
     apps_work(e, WINDOW_MS);
     site_power_cycle(e->primary, estate_below(e, e->primary->stage.count), SECOND_US);
