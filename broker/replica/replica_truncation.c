@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/replica/raft_group_internal.h"
+#include "raft/configuration.h"
 #include "storage/plog_discard.h"
 #include "storage/plog_mirror.h"
 
@@ -145,19 +146,24 @@ static void stop_for(struct raft_group *g, struct raft_truncation t, enum trunca
     raft_group_begin(g);
 }
 
+/* A move that is still copying does not delay the truncation. The next leader continues it. */
 static bool is_current_voter(const struct raft_group *g)
 {
     const struct plog_bound last = plog_bound_last(g->log);
     struct raft_configuration c;
-    bool is_settled, is_voter = false;
+    bool is_voter = false;
 
-    raft_group_members(g, &c, &is_settled);
+    if (g->raft == NULL) {
+        return false;
+    }
+    raft_configuration_get(g->raft, &c);
     for (uint32_t i = 0; i < c.count; i++) {
         is_voter |=
             c.members[i].replica_id == g->config.replica_id && c.members[i].roles == RAFT_VOTER;
     }
-    return is_settled && is_voter && !g->damaged && g->leader != 0 && g->commit >= last.index &&
-           (uint32_t)last.term == g->term && g->term < RAFT_TERM_MAX - TERM_GAP;
+    return !raft_configuration_joint(&c) && is_voter && !g->damaged && g->leader != 0 &&
+           g->commit >= last.index && (uint32_t)last.term == g->term &&
+           g->term < RAFT_TERM_MAX - TERM_GAP;
 }
 
 static void remember_members(struct replica *r, const struct truncation_order *order)

@@ -413,7 +413,6 @@ static bool has_only_replicas(const struct reversal_world *w, const struct scrip
 
 static void diverge_with_spare_brokers(struct reversal_world *w, struct scenario_run *run)
 {
-    w->replicas = BROKERS;
     w->spare_brokers = 2;
     begin(w, run);
     write_some(w, w->on_east);
@@ -450,6 +449,7 @@ SCENARIO(reversal_survives_a_move_while_the_truncating_replica_is_isolated, SIM_
     const bool keeps_first = run->seed % 3 != 0;
 
     log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    w->replicas = BROKERS;
     diverge_with_spare_brokers(w, run);
     isolate_when_truncating(w);
     (void)command_run(&w->how, REVERSE);
@@ -467,14 +467,16 @@ SCENARIO(reversal_survives_a_move_while_the_truncating_replica_is_isolated, SIM_
     log_level_set(level);
 }
 
-SCENARIO(reversal_voids_older_reports_of_a_running_move, SIM_FEW_SEEDS)
+SCENARIO(reversal_does_not_wait_for_a_stalled_move, SIM_FEW_SEEDS)
 {
     const enum log_level level = log_level();
     struct reversal_world *w = ARENA_NEW(run->arena, struct reversal_world);
 
     log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    w->replicas = 1 + (int32_t)(run->seed % BROKERS);
     diverge_with_spare_brokers(w, run);
-    const struct script_topic target = {TOPIC, 1, {w->first, 3, 4}, BROKERS, {NULL}};
+    const int32_t kept = (w->first + (int32_t)(run->seed % 2)) % BROKERS;
+    const struct script_topic target = {TOPIC, 1, {kept, 3, 4}, BROKERS, {NULL}};
 
     sim_node_power_off(w->east.brokers[4].machine);
     cluster_stage_down(&w->east, w->absent = 4);
@@ -482,9 +484,8 @@ SCENARIO(reversal_voids_older_reports_of_a_running_move, SIM_FEW_SEEDS)
     script_sleep(w->on_east, 15 * (uint64_t)SECOND_US);
     const int32_t epoch = script_replica(w->on_east, w->first, TOPIC, 0)->image_epoch;
 
-    (void)command_run(&w->how, REVERSE);
-    SCENARIO_CHECK(is_truncating(w) &&
-                       script_replica(w->on_east, w->first, TOPIC, 0)->image_epoch > epoch,
+    (void)must(w, REVERSE);
+    SCENARIO_CHECK(script_replica(w->on_east, w->first, TOPIC, 0)->image_epoch > epoch,
                    "a report with partition epoch %d would still complete the move", epoch);
     bring_back(w);
     finish_move_and_reversal(w, &target);
