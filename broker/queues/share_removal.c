@@ -3,6 +3,7 @@
  * With priorities or due times, the position does not say which deleted offsets were unfinished, and the index forgets them. So
  * the backlog is measured before and after the log start moves. After a failover, for example, there is no such measurement. All
  * deleted offsets from the slowest band's position on are then counted, which may include finished records of a higher priority.
+ * An estimated measurement also errs on the high side, so that a loss is never shown as zero.
  */
 #include "broker/queues/share_removal.h"
 
@@ -136,7 +137,8 @@ void share_removal_count(struct share_partition *sp, int64_t log_start)
 
         count = MIN(log_start - MAX(before->backlog.lowest_offset, sp->log_start),
                     before->backlog.ready + before->backlog.scheduled - now.ready - now.scheduled -
-                        (sp->taken - before->taken));
+                        (sp->taken - before->taken) + before->backlog.undercount_max +
+                        now.overcount_max);
     }
     before->measured_us = 0;
     sp->state.outcomes[SHARE_REMOVED] += (uint64_t)MAX(count, 0);

@@ -67,6 +67,24 @@ TEST(share_removed_records_are_counted_exactly_with_priorities_and_delays)
     trio_free(&t);
 }
 
+/* The trim ends inside a block whose details are on disk, and all of that block's jobs are at its start. */
+TEST(share_removed_records_are_not_undercounted_by_an_estimate)
+{
+    enum { JOB_COUNT = 2 * 4096 + 100 };
+    struct trio t = {.count = 1, .arena = arena};
+
+    stage_start(&t, PAIRS(QUEUE, "weir.queue.dedup.ms", "600000"), NULL);
+    CHECK_EQ(stage_fetch(&t, "a", 1, 5000)->count, 0);
+    stage_produce(&t, (struct stage_batch){.count = JOB_COUNT});
+    stage_produce(&t, (struct stage_batch){.count = 10000, .headers = PAIRS("weir-id", "same")});
+    stage_run_ms(&t, 60000);
+    stage_restart(&t);
+    stage_run_ms(&t, 10000);
+    trim(&t, JOB_COUNT);
+    CHECK_EQ(removed(&t), JOB_COUNT);
+    trio_free(&t);
+}
+
 TEST(share_removed_records_are_counted_for_both_retention_limits_on_any_topic)
 {
     const char *const *topics[] = {

@@ -129,10 +129,11 @@ int64_t bands_corrupt_offset(struct bands_reader *r);
 
 /* Counts of the records that the reader has not yielded yet. Records that are not indexed yet count as ready. */
 struct bands_backlog {
-    /* `ready` and `scheduled` may be estimates, but their sum is exact once the reader has caught
-     * up. */
+    /* `ready` and `scheduled` may be estimates. */
     int64_t ready, scheduled;
     int64_t ready_min, ready_max; /* bounds for the estimate */
+    /* By how much the sum may be too high, and too low, for partly counted blocks whose details are on disk. */
+    int64_t overcount_max, undercount_max;
     int64_t
         lowest_offset; /* a lower bound on the offsets of these records, or `end` if there are none */
     bool

@@ -101,9 +101,12 @@ static void count_fresh(struct counting *c, const struct band_table *t)
         const int64_t fewer = c->fewer, before = c->sum.ready;
         const bool is_uneven = to - from < size && (records < size || timed > 0);
         const int64_t untimed_min = MAX(records - timed - (size - (to - from)), 0);
+        const int64_t estimate = records * (to - from) / size;
 
         c->more += is_uneven ? records : 0;
-        records = records * (to - from) / size;
+        c->sum.overcount_max += estimate - MAX(records - (size - (to - from)), 0);
+        c->sum.undercount_max += MIN(records, to - from) - estimate;
+        records = estimate;
         timed = timed * (to - from) / size;
         c->sum.ready += records - timed;
         count_timed(c, timed, s->due_min, s->due_max);
