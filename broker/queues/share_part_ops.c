@@ -406,9 +406,12 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
         acquire_if_enough(sp, part);
     }
     part->result.state_epoch = sp->state_epoch;
-    part->attempt.awaits_commit =
-        call->receive.is_wanted || sp->settings.stores_locks ||
-        (sp->state.dropped_in > sp->state.committed && share_decision_uses_keys(sp));
+    part->attempt.awaits_commit = call->receive.is_wanted || sp->settings.stores_locks;
+    if (part->attempt.record_count > 0 && sp->state.dropped_in > sp->state.committed &&
+        share_decision_uses_keys(sp)) {
+        part->attempt.awaits_commit = true;
+        sp->state.wants_save |= sp->state.dropped_in == sp->state.generation;
+    }
     if (part->attempt.record_count == 0 && part->result.error == KAFKA_NONE &&
         part->attempt.is_first && part->attempt.bytes_ready == 0 && !part->result.is_ready) {
         share_part_park(call->receive.is_wanted ? &sp->parked_receives : &sp->parked, part);

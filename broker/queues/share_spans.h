@@ -15,8 +15,8 @@
  * POSTPONED With per-key ordering, a record that the bands have yielded may have to wait without a span. It then has a bit in
  *          `postponed`, and is either deferred by its key (share_keys.h) or in the group's schedule (share_schedule.h).
  * SAVING   share_format.h encodes what has changed. Saves are numbered by `generation`. Two actions need a change to be durable, and
- *          so wait for share_spans_committed(): delivering the next record of a key, and writing a dead letter. A job that expires
- *          or overflows may not block its key. With per-key ordering, responses therefore wait until `dropped_in` is committed.
+ *          so wait for share_spans_committed(): delivering the next record of a key, and writing a dead letter. A job that expires,
+ *          overflows or is filtered may not block its key. With per-key ordering, responses therefore wait until `dropped_in` is committed.
  * MEMORY   If an allocation fails, `failed` is set and the operation stops half-way. The owner must then discard the state
  *          without saving it.
  */

@@ -5,6 +5,7 @@
  */
 #include "broker/queues/share_walk.h"
 
+#include "broker/queues/limits/oldest_jobs.h"
 #include "broker/queues/share_decision.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_schedule.h"
@@ -105,6 +106,7 @@ static void put_aside(struct walk *w, int64_t last, const struct share_decision 
 
     if (v->action == SHARE_FILTER) {
         w->state->outcomes[SHARE_FILTERED] += (uint64_t)(last - w->offset + 1);
+        w->state->dropped_in = w->state->generation;
     }
     w->sp->passed += is_dropped ? last - w->offset + 1 : 0;
     if (is_dropped && w->span == NULL) {
@@ -133,6 +135,9 @@ static void put_aside(struct walk *w, int64_t last, const struct share_decision 
     } else if (span != NULL && v->action == SHARE_DELAY) {
         share_spans_delay(w->state, span, v->ready_ms);
     } else if (span != NULL) {
+        if (blocks && span->key != NULL) {
+            oldest_jobs_review_soon(w->sp);
+        }
         share_spans_give_up(w->state, span, SHARE_CAUSE_EXPIRED);
     }
 }

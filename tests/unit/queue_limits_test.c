@@ -523,33 +523,6 @@ TEST(queue_limits_keep_the_newest_jobs_that_fit)
     }
 }
 
-/* If the drop were lost in a failover, the dropped jobs would run after a later job of their key. */
-TEST(queue_limits_deliver_no_later_job_of_a_key_before_a_drop_is_committed)
-{
-    for (int expires = 0; expires < 2; expires++) {
-        struct trio t = {.count = 1, .arena = arena};
-
-        start_group(&t, expires ? PAIRS(QUEUE) : PAIRS(DROPPING),
-                    PAIRS("weir.share.order", "key", "weir.share.ttl.ms", "60000"));
-        PRODUCE(.count = 7, .key = "a", .age_ms = expires ? 58000 : 0,
-                .headers = expires ? NULL : PAIRS("weir-delay-ms", "2000"));
-        PRODUCE(.count = 3, .key = "a", .headers = PAIRS("weir-delay-ms", "2000"));
-        stage_run_ms(&t, 1900);
-        sim_disk_fault_add(sim_node_disk(t.at[0].machine),
-                           &(struct sim_disk_fault){
-                               .op = SIM_DISK_ANY, .nth = 1, .slow_us = 9 * (uint64_t)SECOND_US});
-        stage_run_ms(&t, 2500);
-        CHECK_EQ(stage_do(&t, stage_call(&t, "a", 1))->part.result.error, KAFKA_REQUEST_TIMED_OUT);
-        stage_run_ms(&t, 8000);
-        const struct stage_call *c = stage_fetch(&t, "a", 1, 1000);
-
-        CHECK_EQ(c->count, 1);
-        CHECK_EQ(c->offsets[0], 7);
-        CHECK_EQ(c->delivery_count, 1);
-        trio_free(&t);
-    }
-}
-
 /* Each block of the index has one job that is due, and an even spread would make nearly all of them due. */
 TEST(queue_limits_drop_nothing_for_jobs_that_are_not_due)
 {

@@ -518,3 +518,32 @@ TEST(share_depth_limit_refuses_producers_and_names_the_group)
     stage_produce(&t, (struct stage_batch){0});
     trio_free(&t);
 }
+
+/* One letter per commit would be slower than a producer, and the key's next job would always have expired. */
+TEST(share_expired_jobs_of_a_key_become_dead_letters_together_and_in_order)
+{
+    enum { COUNT = 2000, HELD = 5 };
+    struct trio t = {.count = 1, .arena = arena};
+    struct record *letters = ARENA_ARRAY(arena, struct record, COUNT);
+
+    stage_start(&t, NULL,
+                PAIRS(WITH_TARGET, "weir.share.order", "key", "weir.share.ttl.ms", "5000"));
+    stage_create(&t, LETTERS, PAIRS(ENABLE, "true"));
+    stage_produce(&t, (struct stage_batch){.count = HELD, .key = "held"});
+    stage_produce(&t, (struct stage_batch){.count = 1 + COUNT, .key = "busy"});
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), 0, HELD);
+    stage_run_ms(&t, 6000);
+    stage_produce(&t, (struct stage_batch){.key = "busy"});
+    CHECK_EQ(metrics(&t).outcomes[SHARE_EXPIRED], 0);
+    CHECK_EQ(stage_ack(&t, "a", HELD, HELD, SHARE_ACK_ACCEPT), KAFKA_NONE);
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 200), HELD + 1 + COUNT);
+    stage_run_ms(&t, 3000);
+    CHECK_EQ(read_letters(&t, letters, COUNT), COUNT);
+    for (int i = 0; i < COUNT; i++) {
+        int64_t offset = -1;
+
+        CHECK_OK(bytes_to_i64(bytes_of(header(&t, &letters[i], "__dlq.errors.offset")), &offset));
+        CHECK_EQ(offset, HELD + 1 + i);
+    }
+    trio_free(&t);
+}

@@ -9,6 +9,8 @@
 #include "broker/queues/share_schedule.h"
 
 enum { WORK_MAX = 16384, RECORD_WORK = 4, CONTINUE_US = US_PER_MS, NO_OFFSET = -1 };
+/* A review may visit all keys, so reviews are one millisecond apart for each so many keys. */
+enum { KEYS_PER_MS = 1000 };
 
 /* A search for the oldest record, and the record that it has found. */
 struct oldest {
@@ -167,6 +169,7 @@ static void end_found(struct oldest *o)
     if (span == NULL) {
         return;
     }
+    s->dropped_in = s->generation;
     if (!is_job(o)) {
         s->outcomes[SHARE_FILTERED] += o->decision.action == SHARE_FILTER;
         o->sp->passed++;
@@ -179,7 +182,6 @@ static void end_found(struct oldest *o)
         share_spans_give_up(s, span, SHARE_CAUSE_OVERFLOW);
     } else {
         s->outcomes[SHARE_OVERFLOWED]++;
-        s->dropped_in = s->generation;
         share_spans_finish(s, span);
     }
 }
@@ -250,6 +252,61 @@ bool oldest_jobs_drop(struct share_partition *sp, struct job_excess excess)
     return end_search(sp, e);
 }
 
+static int64_t review_pause_ms(const struct share_partition *sp)
+{
+    return 1 + (int64_t)sp->state.keys.all.len / KEYS_PER_MS;
+}
+
+void oldest_jobs_review_soon(struct share_partition *sp)
+{
+    share_partition_sweep_within(sp, (uint64_t)review_pause_ms(sp) * US_PER_MS);
+}
+
+/* True if every earlier job of the key is finished or dead, so that the letter of its next deferred job is in order. */
+static bool may_expire_next(const struct share_key *key)
+{
+    for (const struct share_span *span = key->spans; span != NULL; span = span->key_next) {
+        if (span->state != SHARE_RECORD_DEAD) {
+            return false;
+        }
+    }
+    return key->is_marked && key->deferred > 0;
+}
+
+/* Gives many jobs of a key their dead letters in one commit. One per commit can be slower than the producers, and the key's next job
+ * would then always have expired. */
+static enum err expire_in_order(struct oldest *o)
+{
+    struct share_partition *sp = o->sp;
+    int64_t from = INT64_MAX, last = NO_OFFSET;
+
+    map_for_each(&sp->state.keys.all, link)
+    {
+        const struct share_key *key = CONTAINER_OF(link, const struct share_key, link);
+
+        if (may_expire_next(key)) {
+            from = MIN(from, share_key_first(key));
+            last = MAX(last, key->last);
+        }
+    }
+    o->place = IN_POSTPONED;
+    o->span = NULL;
+    for (; from <= last && may_continue(sp) && share_may_take_new(sp); from = o->offset + 1) {
+        o->offset = offset_set_next(&sp->state.postponed, from);
+        TRY(read_found(o));
+        if (o->key == NULL || !may_expire_next(o->key)) {
+            continue;
+        }
+        if (is_job(o) && o->decision.expires_ms > o->now_ms) {
+            sp->head_expires_ms = MIN(sp->head_expires_ms,
+                                      MAX(o->decision.expires_ms, o->now_ms + review_pause_ms(sp)));
+            return ERR_NOT_FOUND;
+        }
+        end_found(o);
+    }
+    return may_continue(sp) ? ERR_NOT_FOUND : OK;
+}
+
 static enum err review_one(struct oldest *o)
 {
     struct share_partition *sp = o->sp;
@@ -268,7 +325,10 @@ static enum err review_one(struct oldest *o)
     if (v->ready_ms > 0 && (sp->oldest_ready_ms == 0 || v->ready_ms < sp->oldest_ready_ms)) {
         sp->oldest_ready_ms = v->ready_ms;
     }
-    sp->head_expires_ms = MIN(sp->head_expires_ms, may_expire ? v->expires_ms : INT64_MAX);
+    if (v->expires_ms <= o->now_ms) {
+        return expire_in_order(o);
+    }
+    sp->head_expires_ms = MIN(sp->head_expires_ms, v->expires_ms);
     return ERR_NOT_FOUND;
 }
 

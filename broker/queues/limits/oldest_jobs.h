@@ -1,6 +1,6 @@
 /* broker/queues/limits/oldest_jobs.h: drops or expires a group's oldest waiting jobs, which need not be the next to be delivered.
  *
- * Both functions are steps of a sweep. They do a bounded amount of work, and plan another sweep if work is left. They return true if
+ * The first two functions are steps of a sweep. They do a bounded amount of work, and plan another sweep if work is left. They return true if
  * they wait for the disk; the sweep must then leave the group's reader alone. Runs on the partition's core.
  */
 #pragma once
@@ -14,6 +14,8 @@ struct job_excess {
 
 /* Gives up on the oldest jobs that are due and that no worker holds, as weir.queue.overflow says. */
 bool oldest_jobs_drop(struct share_partition *sp, struct job_excess excess);
-/* Looks at the jobs that wait for their key. Expires them unless they need dead letters, which keep the key's order. Lowers
+/* Looks at the jobs that wait for their key. Expires them, unless that would put a key's dead letters out of order. Lowers
  * sp->oldest_ready_ms and sp->head_expires_ms to the times of the oldest one that is left. */
 bool oldest_jobs_review_blocked(struct share_partition *sp);
+/* Plans an early sweep. Call it when the first job of a key has expired, because the jobs behind it may have expired too. */
+void oldest_jobs_review_soon(struct share_partition *sp);
