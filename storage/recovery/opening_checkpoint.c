@@ -1,4 +1,7 @@
-/* storage/recovery/opening_checkpoint.c: the last step of opening a log, which replaces an outdated checkpoint. */
+/* storage/recovery/opening_checkpoint.c: the last step of opening a log, which replaces an outdated checkpoint.
+ *
+ * Whatever else records the same facts, such as a journal or an empty segment, is deleted only after the checkpoint is durable.
+ */
 #include "base/durable_file.h"
 #include "storage/recovery/opening.h"
 

@@ -525,7 +525,8 @@ static void strays_work(struct store_job *j)
 
         if (folder_is_marked_replaced(j->env, dir)) {
             log_warn(
-                "a restored folder belongs to no replica of this node; rename or remove it "
+                "a restored folder belongs to no replica of this node; remove it, or stop the "
+                "node, move the partition's folder away and give this one its name "
                 "(docs/recovery.md)",
                 "path=%s", dir);
         } else {

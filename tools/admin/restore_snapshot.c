@@ -477,7 +477,7 @@ int restore_check_predecessor(struct cli *c, struct bytes cluster)
             if (response.kinds.at[i].added > 0) {
                 return cli_fail(c, CLI_REFUSED,
                                 "nothing was restored: the topics' last cluster took them from "
-                                "another one, but not its %.*s\n  first run this command with "
+                                "another one, and may lack its %.*s\n  first run this command with "
                                 "--from=%.*s, or do without them with --from=%.*s",
                                 BYTES_ARG(response.kinds.at[i].name), BYTES_ARG(request.cluster),
                                 BYTES_ARG(cluster));

@@ -49,6 +49,8 @@ struct estate {
     bool has_unmarked_backup;          /* a backup was put back without `weir cluster restore` */
     /* all clusters stay at feature level 4 until the procedure "upgrade" */
     bool is_level_4;
+    bool
+        has_unrecorded_restore; /* a cluster was restored at level 4, which cannot record its snapshot */
 
     /* Drawn for the whole seed. */
     bool has_topic[TOPIC_COUNT];

@@ -19,6 +19,7 @@ bool run_restore(struct estate *e)
     site_power_on(e->primary, SITE_ALL);
     shell_await_health(e, e->primary);
     shell_step(e, e->primary, "remote restore --all");
+    e->has_unrecorded_restore |= e->is_level_4;
     estate_create_topics(e);
     estate_replicate(e);
     model_check(e);

@@ -71,6 +71,11 @@ const char *shell_until(struct estate *e, const struct site *s, const char *line
         if (e->is_level_4 && strstr(r.err, "cannot tell which groups lack a commit") != NULL) {
             line = estate_text(e, "%s --force", line);
         }
+        if (e->has_unrecorded_restore && strstr(r.err, "do without them with --from=") != NULL) {
+            const char *last = strrchr(r.err, '=') + 1;
+
+            line = estate_text(e, "%s --from=%.*s", line, (int)strcspn(last, "\n"), last);
+        }
         SCENARIO_CHECK(sim_now(e->sim) < end_us,
                        "weir %s keeps failing on cluster %d with status %d:\n%s%s%s", line,
                        s->options.number, r.status, r.out, r.err, s->refusal);
