@@ -9,6 +9,7 @@
 #include "protocol/queue_headers.h"
 #include "tests/sim/command.h"
 #include "tests/sim/everything/acls.h"
+#include "tests/sim/everything/replicas.h"
 #include "tests/sim/sqs_caller.h"
 #include "tests/sim/sqs_clients.h"
 
@@ -26,6 +27,7 @@ enum {
 
 struct moves {
     bool is_fifo, kills, is_created, is_finished;
+    bool may_repeat_letters; /* below feature level 7, a FIFO queue relies on its de-duplication */
     const char *queue, *dead;
     struct sqs_caller *caller;
     struct command how;
@@ -83,6 +85,7 @@ static void set_up(struct world *w, void *state)
         acl_set(w, &(struct acl){"ANONYMOUS", ACL_ALLOW, ACL_ALL, ACL_GROUP, group}, true);
         acl_set(w, &(struct acl){"ANONYMOUS", ACL_ALLOW, ACL_ALL, ACL_TOPIC, queues[i]}, true);
     }
+    m->may_repeat_letters = m->is_fifo && !image_allows(replicas_image(w), FEATURE_LEVEL_7);
     m->caller = sqs_caller_new(w->sim, "10.0.9.26", &w->scratch);
     m->how = (struct command){.machine = sim_node_add(w->sim, "10.0.6.26"),
                               .arena = &w->scratch,
@@ -153,6 +156,10 @@ struct model {
         int64_t timestamp_ms;
         bool is_redriven;
     } returns[RETURNS_MAX];
+    struct death {
+        uint64_t id_hash;
+        int64_t timestamp_ms;
+    } last_deaths[MESSAGES_MAX];
     int32_t return_count;
 };
 
@@ -166,9 +173,18 @@ static int32_t *owed_of(struct model *model, const struct script_record *r)
     return &model->owed[number];
 }
 
-static void take_death(void *model, const struct script_record *r)
+static void take_death(void *context, const struct script_record *r)
 {
-    ++*owed_of(model, r);
+    struct model *model = context;
+    int32_t *owed = owed_of(model, r);
+    struct death *last = &model->last_deaths[owed - model->owed];
+    const uint64_t id_hash = bytes_hash(script_record_header(r, QUEUE_HEADER_ID), 0);
+
+    if (!model->moves->may_repeat_letters || last->id_hash != id_hash ||
+        r->timestamp_ms - last->timestamp_ms >= DEDUPLICATION_MS) {
+        *last = (struct death){id_hash, r->timestamp_ms};
+        ++*owed;
+    }
 }
 
 static void take_return(void *context, const struct script_record *r)
