@@ -16,8 +16,14 @@ enum err machine_append(struct machine *m, struct bytes batch, int64_t *end_offs
 {
     struct partition *p = m->partition;
     struct plog_appended at;
+    const enum err e = replica_append(&p->replica, batch, &at);
 
-    TRY(replica_append(&p->replica, batch, &at));
+    if (e != OK) {
+        machine_append_failed(m);
+        return e;
+    }
+    m->backoff_us = 0;
+    m->must_back_off = false;
     *end_offset = at.last_offset + 1;
     m->appended_bytes += batch.len;
     partition_appended(p, batch.len);

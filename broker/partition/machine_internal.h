@@ -27,12 +27,17 @@ struct machine {
     size_t appended_bytes; /* since the load */
     bool is_unloaded;      /* from machines_unload_one() until the next load ends */
     int calm_retries;
+    uint64_t loaded_us;              /* when the last load ended */
+    uint64_t backoff_us;             /* doubles with each load whose state fails at once */
+    bool must_back_off;              /* the next load waits for backoff_us */
     int32_t forced_term, copy_count; /* when the load began */
     uint64_t markers_applied;
 };
 
 /* Starts or continues the load in the next event loop iteration. Does nothing after machine_stop(). */
 void machine_load_soon(struct machine *m);
+/* Call when an append has failed. If the load has only just ended, the next one is delayed, because it would fail the same way. */
+void machine_append_failed(struct machine *m);
 /* True if the state depends on forced recoveries, and one, or a startup from copies, has become known since the load began. */
 bool machine_has_missed_recovery(const struct machine *m);
 /* Cancels the load and frees the state, permanently. */

@@ -23,6 +23,7 @@ enum {
      * once. */
     LOAD_MEMORY_PART = 2048,
     RETRY_US = 1000 * 1000,
+    JUST_LOADED_US = 2 * 1000,
     CALM_RETRIES = 5,
     UNPACKED_BYTES_MAX = 256 << 20,
 };
@@ -43,10 +44,21 @@ static void retry_fired(struct timer *t)
     load_begin(CONTAINER_OF(t, struct machine, retry));
 }
 
-static void retry_later(struct machine *m)
+static void retry_after(struct machine *m, uint64_t wait_us)
 {
     m->retry.fire = retry_fired;
-    core_timer(m->core, &m->retry, RETRY_US);
+    core_timer(m->core, &m->retry, wait_us);
+}
+
+static void retry_later(struct machine *m)
+{
+    retry_after(m, RETRY_US);
+}
+
+void machine_append_failed(struct machine *m)
+{
+    m->must_back_off = m->core->now_us - m->loaded_us <= JUST_LOADED_US;
+    m->backoff_us = m->must_back_off ? m->backoff_us : 0;
 }
 
 static size_t load_bytes(const struct machine *m)
@@ -159,6 +171,7 @@ static void load_end(struct machine *m)
     }
     memory_reserve_inherit(&c->node->memory_reserve, &c->node->memory);
     m->active = true;
+    m->loaded_us = c->now_us;
     m->is_unloaded = false;
     m->kind->committed(m->state, m->next_offset);
     m->kind->loaded(m->state, m->next_offset);
@@ -313,6 +326,12 @@ static void load_begin(struct machine *m)
 {
     forget_state(m);
     m->stale = false;
+    if (m->must_back_off) {
+        m->must_back_off = false;
+        m->backoff_us = MIN(2 * m->backoff_us + US_PER_MS, (uint64_t)RETRY_US);
+        retry_after(m, m->backoff_us);
+        return;
+    }
     if (m->partition->replica.role.serving && (keeps_waiting(m) || awaits_recovery(m))) {
         retry_later(m);
         return;
