@@ -339,7 +339,7 @@ static enum err find_oldest(struct share_partition *sp)
 
     struct share_decision v = share_decision_of(sp, &record, NULL, now_ms);
 
-    if (v.action == SHARE_DELIVER && v.ready_ms > 0 &&
+    if ((v.action == SHARE_DELIVER || v.action == SHARE_EXPIRE) && v.ready_ms > 0 &&
         (sp->oldest_ready_ms == 0 || v.ready_ms < sp->oldest_ready_ms)) {
         sp->oldest_ready_ms = v.ready_ms;
     }

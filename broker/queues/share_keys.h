@@ -40,6 +40,7 @@ struct share_key {
     uint64_t full_in; /* the number of the last search in which the cache overflowed */
     int cached;
     bool is_starved, is_marked, has_entry;
+    bool may_expire; /* valid during one review in limits/oldest_jobs.c */
     bool is_open;    /* a receive is taking a run */
     bool had_run;    /* the last receive took more than one record */
     bool is_trimmed; /* a search began below the log start, so records may be missing */

@@ -520,7 +520,7 @@ TEST(share_depth_limit_refuses_producers_and_names_the_group)
 }
 
 /* One letter per commit would be slower than a producer, and the key's next job would always have expired. */
-TEST(share_expired_jobs_of_a_key_become_dead_letters_together_and_in_order)
+static void check_bulk_expiry(struct arena *arena, int64_t held_age_ms)
 {
     enum { COUNT = 2000, HELD = 5 };
     struct trio t = {.count = 1, .arena = arena};
@@ -529,7 +529,7 @@ TEST(share_expired_jobs_of_a_key_become_dead_letters_together_and_in_order)
     stage_start(&t, NULL,
                 PAIRS(WITH_TARGET, "weir.share.order", "key", "weir.share.ttl.ms", "5000"));
     stage_create(&t, LETTERS, PAIRS(ENABLE, "true"));
-    stage_produce(&t, (struct stage_batch){.count = HELD, .key = "held"});
+    stage_produce(&t, (struct stage_batch){.count = HELD, .key = "held", .age_ms = held_age_ms});
     stage_produce(&t, (struct stage_batch){.count = 1 + COUNT, .key = "busy"});
     CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), 0, HELD);
     stage_run_ms(&t, 6000);
@@ -545,5 +545,25 @@ TEST(share_expired_jobs_of_a_key_become_dead_letters_together_and_in_order)
         CHECK_OK(bytes_to_i64(bytes_of(header(&t, &letters[i], "__dlq.errors.offset")), &offset));
         CHECK_EQ(offset, HELD + 1 + i);
     }
+    trio_free(&t);
+}
+
+TEST(share_expired_jobs_of_a_key_become_dead_letters_together_and_in_order)
+{
+    check_bulk_expiry(arena, 0);
+    check_bulk_expiry(arena, -60000); /* the oldest blocked job has not expired */
+}
+
+TEST(share_jobs_that_wait_to_expire_have_an_age)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    stage_start(&t, NULL,
+                PAIRS(WITH_TARGET, "weir.share.ttl.ms", "5000", "weir.share.waiting.max", "100"));
+    stage_produce(&t, (struct stage_batch){.count = 500, .age_ms = 60000});
+    CHECK_EQ(stage_fetch(&t, "a", 1, 5000)->count, 0);
+    stage_run_ms(&t, 3000);
+    CHECK(stage_describe(&t).depth.ready > 0);
+    CHECK(stage_describe(&t).depth.oldest_ready_age_ms >= 60000);
     trio_free(&t);
 }

@@ -278,31 +278,36 @@ static bool may_expire_next(const struct share_key *key)
 static enum err expire_in_order(struct oldest *o)
 {
     struct share_partition *sp = o->sp;
-    int64_t from = INT64_MAX, last = NO_OFFSET;
+    int64_t from = INT64_MAX, last = NO_OFFSET, keys_left = 0;
 
     map_for_each(&sp->state.keys.all, link)
     {
-        const struct share_key *key = CONTAINER_OF(link, const struct share_key, link);
+        struct share_key *key = CONTAINER_OF(link, struct share_key, link);
 
-        if (may_expire_next(key)) {
+        key->may_expire = may_expire_next(key);
+        if (key->may_expire) {
+            keys_left++;
             from = MIN(from, share_key_first(key));
             last = MAX(last, key->last);
         }
     }
     o->place = IN_POSTPONED;
     o->span = NULL;
-    for (; from <= last && may_continue(sp) && share_may_take_new(sp); from = o->offset + 1) {
+    while (keys_left > 0 && from <= last && may_continue(sp) && share_may_take_new(sp)) {
         o->offset = offset_set_next(&sp->state.postponed, from);
         TRY(read_found(o));
-        if (o->key == NULL || !may_expire_next(o->key)) {
+        from = o->offset + 1;
+        if (o->key == NULL || !o->key->may_expire) {
             continue;
         }
         if (is_job(o) && o->decision.expires_ms > o->now_ms) {
             sp->head_expires_ms = MIN(sp->head_expires_ms,
                                       MAX(o->decision.expires_ms, o->now_ms + review_pause_ms(sp)));
-            return ERR_NOT_FOUND;
+            o->key->may_expire = false;
+            keys_left--;
+        } else {
+            end_found(o);
         }
-        end_found(o);
     }
     return may_continue(sp) ? ERR_NOT_FOUND : OK;
 }
@@ -329,7 +334,10 @@ static enum err review_one(struct oldest *o)
         return expire_in_order(o);
     }
     sp->head_expires_ms = MIN(sp->head_expires_ms, v->expires_ms);
-    return ERR_NOT_FOUND;
+    /* A job with its own expiry can expire before older ones. */
+    return !may_expire && sp->state.outcomes[SHARE_EXPIRED] > 0 && dead_letters_are_moving(sp)
+               ? expire_in_order(o)
+               : ERR_NOT_FOUND;
 }
 
 bool oldest_jobs_review_blocked(struct share_partition *sp)
