@@ -114,6 +114,8 @@ static void empty_metadata_directory(struct world *w, int broker)
         }
     }
     buf_deinit(&paths);
+    /* This directory may hold only empty folders, which the list of files does not show. */
+    sim_disk_remove(world_disk(w, broker), path_of(w, broker, "topics"));
 }
 
 /* False also while a move between the directories is under way. */
