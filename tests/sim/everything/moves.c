@@ -178,9 +178,10 @@ static void take_death(void *context, const struct script_record *r)
     struct model *model = context;
     int32_t *owed = owed_of(model, r);
     struct death *last = &model->last_deaths[owed - model->owed];
-    const uint64_t id_hash = bytes_hash(script_record_header(r, QUEUE_HEADER_ID), 0);
+    const struct bytes id = script_record_header(r, QUEUE_HEADER_ID);
+    const uint64_t id_hash = bytes_hash(id, 0);
 
-    if (!model->moves->may_repeat_letters || last->id_hash != id_hash ||
+    if (!model->moves->may_repeat_letters || id.len == 0 || last->id_hash != id_hash ||
         r->timestamp_ms - last->timestamp_ms >= DEDUPLICATION_MS) {
         *last = (struct death){id_hash, r->timestamp_ms};
         ++*owed;
