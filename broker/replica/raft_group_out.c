@@ -110,6 +110,20 @@ int64_t raft_group_saved_corrupt_offset(const struct raft_group *g)
     return note.len < NOTE_CORRUPT_BYTES ? -1 : (int64_t)wire_load_u64(note.at + NOTE_BYTES);
 }
 
+/* An operator may restore a copy from before a reassignment, which has another replica id. It then counts as an older copy of this
+ * replica's log. Its hard state must be saved under the new id, because the mark of the restore expires with the next record. */
+static enum err claim_restored_log(struct raft_group *g)
+{
+    if (g->config.persists_commit || !plog_end_was_lost(g->log)) {
+        return fail(ERR_CORRUPT,
+                    "the log of partition %d belongs to another replica; put its own folder back, "
+                    "or mark this one as restored (docs/recovery.md)",
+                    g->config.key.partition);
+    }
+    g->note_due = true;
+    return OK;
+}
+
 enum err raft_group_load_hard_state(struct raft_group *g)
 {
     struct wire_reader r = wire_reader_of(plog_note(g->log));
@@ -129,10 +143,11 @@ enum err raft_group_load_hard_state(struct raft_group *g)
         g->truncation.offset = wire_i64(&r);
         g->truncation_duty = wire_u8(&r);
     }
-    if (r.err != OK || (version != NOTE_VERSION && !g->damaged) || id != g->config.replica_id) {
-        return fail(ERR_CORRUPT, "the log of partition %d belongs to another replica",
+    if (r.err != OK || (version != NOTE_VERSION && !g->damaged)) {
+        return fail(ERR_CORRUPT, "the term and vote of partition %d are corrupt",
                     g->config.key.partition);
     }
+    TRY(id == g->config.replica_id ? OK : claim_restored_log(g));
     g->is_adopted = raft_group_adoption(g) != 0 &&
                     (wire_left(&r) < ADOPTION_BYTES || wire_u32(&r) != raft_group_adoption(g));
     g->damaged = g->damaged || g->is_adopted;

@@ -125,6 +125,37 @@ def a_marked_copy_is_recovered_after_a_crash(trims):
         assert until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0)) == 2
 
 
+def a_copy_from_before_a_move_is_restored(first_replicas, moves):
+    """The copy is made on node 1, and gets the name of the moved replica's folder."""
+    def move(target):
+        reassign(cluster.members[0], [target])
+        until(lambda: not is_reassigning(cluster.members[0]))
+
+    with Cluster().set("offsets.topic.num.partitions=1") as cluster, tempfile.TemporaryDirectory() as copy:
+        create_on(cluster.members[0], first_replicas)
+        move(1)
+        write(cluster, "t", b"kept")
+        save(cluster.members[0], "t", copy)
+        original = folder(cluster.members[0], "t")
+        for target in moves:
+            write(cluster, "t", b"lost")
+            move(target)
+        node = cluster.members[moves[-1] - 1]
+        seek_to_end(cluster, "t")
+        until(lambda: not original.exists())
+        node.stop()
+        put_back(folder(node, "t"), copy)
+        mark_restored(folder(node, "t"))
+        node.start()
+        write(cluster, "t", b"a", b"b")
+        assert until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0)) == 1
+        kill_nodes(cluster, moves[-1])
+        node.start()
+        move(3)
+        write(cluster, "t", b"c")
+        assert committed(AnyNode(cluster), "t", 0) == [b"kept", b"a", b"b", b"c"]
+
+
 def a_partition_is_restored_from_the_journal_of_a_copy():
     """No log has a folder yet, and there are more logs than file descriptors."""
     partitions = 300
@@ -349,6 +380,8 @@ for count in 1, 2:
     tests.test(a_group_continues_at_the_end_of_an_older_copy, count)
 for with_trim in False, True:
     tests.test(a_marked_copy_is_recovered_after_a_crash, with_trim)
+for replicas, targets in ([1], [2]), ([2], [2]), ([1, 2, 3], [2]), ([2], [2, 1]):
+    tests.test(a_copy_from_before_a_move_is_restored, replicas, targets)
 tests.test(a_partition_is_restored_from_the_journal_of_a_copy)
 tests.test(a_replay_onto_older_segments_fails)
 tests.test(any_mark_is_accepted)
