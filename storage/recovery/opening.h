@@ -79,9 +79,9 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
 }
 
 /* -- defined in recovery.c -- */
-/* Queues a new checkpoint for a log that has journal entries. It durably replaces the old checkpoint before the journals are removed. If
- * that fails, the log fails. Blocks. Can fail with ERR_NOMEM. */
-enum err recovery_checkpoint(const struct opening *o, struct bytes content);
+/* Queues the new checkpoint of a log that has journal entries, and takes its descriptor from checkpoint_prepare(). It durably replaces the
+ * old checkpoint before the journals are removed. If that fails, the log fails. Blocks. Can fail with ERR_NOMEM. */
+enum err recovery_checkpoint(const struct opening *o, int file);
 
 /* -- defined in opening_checkpoint.c -- */
 /* Blocks. Replaces or removes the checkpoint if it no longer describes the log, and then deletes o->empty_file. Returns ERR_NOMEM or the

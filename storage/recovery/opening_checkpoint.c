@@ -28,7 +28,7 @@ static enum err remove_checkpoint(const struct opening *o)
 /* A new checkpoint records the journals' truncations and log starts before the journals are deleted. It is synced with the other
  * files of this startup, so that thousands of logs do not wait one by one. If the old checkpoint may hold the only copy
  * of a log start or a note, the new one must be durable before it is renamed. The metadata log does not wait for others,
- * because its failure must end the startup.
+ * because its failure must end the startup. The write itself never waits: only a log that is still being opened can wait for disk space.
  *
  * A checkpoint beyond a lost end must not survive a power failure: once the files have grown again, it would look valid. */
 static enum err replace_checkpoint(struct opening *o)
@@ -52,13 +52,13 @@ static enum err replace_checkpoint(struct opening *o)
     bool is_precious = (o->there && l->start > 0) || l->raft != NULL || l->end_lost;
     bool is_deferred =
         is_precious && o->entries != NULL && l->role != PLOG_METADATA && o->empty_file.base == 0;
-    enum err e = is_deferred ? recovery_checkpoint(o, buf_view(&l->checkpoint))
-                             : checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
+    enum err e = checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
 
     buf_deinit(&l->checkpoint);
     buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);
-    if (e != OK || is_deferred) {
-        return e;
+    TRY(e);
+    if (is_deferred) {
+        return recovery_checkpoint(o, file);
     }
     if (is_precious) {
         e = sync_once(env_sync(o->env, file));

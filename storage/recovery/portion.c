@@ -2,7 +2,7 @@
  *
  * WHY      With thousands of logs, writing their files takes CPU time and syncing them takes about as long in the disk. So the
  *          two overlap, and no log waits for a sync of its own.
- * ORDER    1 write and sync the new checkpoints  2 rename them  3 sync the other files and all directories. An old checkpoint may hold the
+ * ORDER    1 sync the new checkpoints  2 rename them  3 sync the other files and all directories. An old checkpoint may hold the
  *          only copy of a vote or a log start, so only a durable one replaces it.
  */
 #include "storage/recovery/portion.h"
@@ -19,6 +19,14 @@ static void close_all(struct env *env, struct sync_set *y)
             (void)env_close(env, y->files[i].file);
             y->files[i].file = -1;
         }
+    }
+}
+
+static void close_checkpoint(struct env *env, struct portion_checkpoint *c)
+{
+    if (c->file >= 0) {
+        (void)env_close(env, c->file);
+        c->file = -1;
     }
 }
 
@@ -41,9 +49,12 @@ void portion_reset(struct portion *p)
     close_all(p->env, &p->files);
     sync_set_reset(&p->files);
     while ((link = list_take_first(&p->checkpoints)) != NULL) {
-        mem_free(CONTAINER_OF(link, struct portion_checkpoint, link));
+        struct portion_checkpoint *c = CONTAINER_OF(link, struct portion_checkpoint, link);
+
+        close_checkpoint(p->env, c);
+        mem_free(c);
     }
-    p->descriptors = p->checkpoint_bytes = 0;
+    p->descriptors = 0;
 }
 
 void portion_free(struct portion *p)
@@ -71,20 +82,18 @@ enum err portion_add_file(struct portion *p, int file, void *owner, const char *
     return e;
 }
 
-enum err portion_add_checkpoint(struct portion *p, struct bytes content, void *owner,
-                                const char *dir)
+enum err portion_add_checkpoint(struct portion *p, int file, void *owner, const char *dir)
 {
-    struct portion_checkpoint *c = mem_alloc(sizeof(*c) + content.len);
+    struct portion_checkpoint *c = mem_alloc(sizeof(*c));
 
     if (c == NULL) {
+        (void)env_close(p->env, file);
         return fail(ERR_NOMEM, "out of memory for a checkpoint");
     }
-    *c = (struct portion_checkpoint){.owner = owner, .len = content.len};
+    *c = (struct portion_checkpoint){.owner = owner, .file = file};
     (void)snprintf(c->dir, sizeof(c->dir), "%s", dir);
-    memcpy(c->content, content.at, content.len);
     list_add_last(&p->checkpoints, &c->link);
     p->descriptors++;
-    p->checkpoint_bytes += content.len;
     return portion_add_file(p, -1, owner, dir);
 }
 
@@ -98,18 +107,16 @@ static void note_result(struct portion_checkpoint *c, enum err e, const char *wh
     }
 }
 
-static void write_checkpoint(struct env *env, struct portion_checkpoint *c, struct sync_set *y)
+static void collect_checkpoint(struct env *env, struct portion_checkpoint *c, struct sync_set *y)
 {
-    int file;
-    enum err e = checkpoint_prepare(env, c->dir, (struct bytes){c->content, c->len}, &file);
-
-    if (e == OK &&
-        sync_set_add(y, file, c, NULL, false) != OK) { /* out of memory: sync it separately */
-        e = env_sync(env, file);
-        e = e == OK ? checkpoint_publish(env, c->dir) : e;
-        (void)env_close(env, file);
+    if (sync_set_add(y, c->file, c, NULL, false) == OK) {
+        c->file = -1;
+        return;
     }
-    note_result(c, e, NULL);
+    const enum err e = env_sync(env, c->file); /* out of memory: sync it separately */
+
+    note_result(c, e == OK ? checkpoint_publish(env, c->dir) : e, NULL);
+    close_checkpoint(env, c);
 }
 
 static void replace_checkpoints(struct portion *p)
@@ -118,7 +125,7 @@ static void replace_checkpoints(struct portion *p)
 
     sync_set_init(&written);
     list_for_each (&p->checkpoints, link) {
-        write_checkpoint(p->env, CONTAINER_OF(link, struct portion_checkpoint, link), &written);
+        collect_checkpoint(p->env, CONTAINER_OF(link, struct portion_checkpoint, link), &written);
     }
     sync_set_run_offline(&written, p->env);
     close_all(p->env, &written);

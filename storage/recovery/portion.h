@@ -8,23 +8,21 @@
 #include "base/list.h"
 #include "storage/journal/sync_set.h"
 
-/* A checkpoint that is still to be written. */
+/* A checkpoint that is written under its temporary name. */
 struct portion_checkpoint {
     struct list_link link;
     void *owner;
-    enum err err; /* result of its write, fsync and rename */
+    int file;     /* -1 once it is closed */
+    enum err err; /* result of its fsync and rename */
     char why[160];
     char dir[ENV_PATH_BYTES];
-    size_t len;
-    uint8_t content[];
 };
 
 struct portion {
     struct env *env;
     struct sync_set files;   /* segments, checkpoints that are already renamed, and directories */
     struct list checkpoints; /* struct portion_checkpoint */
-    size_t checkpoint_bytes;
-    size_t descriptors; /* descriptors that the files and checkpoints need */
+    size_t descriptors;      /* descriptors that the files and checkpoints need */
     struct env_job job;
     struct env_lane *lane; /* NULL unless the job runs */
 };
@@ -40,9 +38,8 @@ void portion_free(struct portion *p);
 /* Adds a file to sync, and the log's directory `dir`. Takes ownership of the descriptor, and closes it on ERR_NOMEM. Pass -1 to sync only
  * the directory. */
 enum err portion_add_file(struct portion *p, int file, void *owner, const char *dir);
-/* Adds a checkpoint to write into the log's directory `dir`. The content is copied. Can fail with ERR_NOMEM. */
-enum err portion_add_checkpoint(struct portion *p, struct bytes content, void *owner,
-                                const char *dir);
+/* Adds a checkpoint from checkpoint_prepare(), to sync and rename. Takes ownership of the descriptor. Can fail with ERR_NOMEM. */
+enum err portion_add_checkpoint(struct portion *p, int file, void *owner, const char *dir);
 
 /* Blocks. Syncs everything. Afterwards each file and checkpoint has its result. */
 void portion_sync(struct portion *p);

@@ -30,9 +30,8 @@
 
 enum {
     NAMES_BYTES_MAX = 256 << 20,
-    SPARE_FILES_MAX = 4096,      /* larger portions gain little */
-    LATE_FILES_MAX = 16,         /* clients have the other descriptors by then */
-    PORTION_BYTES_MAX = 2 << 20, /* of the checkpoints that wait in memory */
+    SPARE_FILES_MAX = 4096, /* larger portions gain little */
+    LATE_FILES_MAX = 16,    /* clients have the other descriptors by then */
 };
 
 /* -- begin -- */
@@ -278,12 +277,10 @@ static void sync_if_full(struct store_recovery *r, size_t files_max)
     size_t open = 2 * (r->filling->descriptors + 1) + PORTION_DESCRIPTORS_BESIDE + FILES_BESIDE_MAX;
 
     if (r->is_late) {
-        if (r->filling->descriptors >= LATE_FILES_MAX ||
-            r->filling->checkpoint_bytes > PORTION_BYTES_MAX) {
+        if (r->filling->descriptors >= LATE_FILES_MAX) {
             recovery_sync(r);
         }
-    } else if (open > files_max + r->spare_files ||
-               r->filling->checkpoint_bytes > PORTION_BYTES_MAX) {
+    } else if (open > files_max + r->spare_files) {
         next_portion(r);
         portion_sync_begin(r->syncing);
     }
@@ -297,9 +294,9 @@ enum err recovery_redone(struct store_recovery *r, struct recovered_log *log, in
     return OK;
 }
 
-enum err recovery_checkpoint(const struct opening *o, struct bytes content)
+enum err recovery_checkpoint(const struct opening *o, int file)
 {
-    TRY(portion_add_checkpoint(o->recovery->filling, content, o->entries, o->dir));
+    TRY(portion_add_checkpoint(o->recovery->filling, file, o->entries, o->dir));
     sync_if_full(o->recovery, o->log->store->files_max);
     return OK;
 }

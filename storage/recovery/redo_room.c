@@ -133,15 +133,6 @@ static bool needs_checkpoint(const struct recovered_log *log)
     return false;
 }
 
-/* Checks that the disk has room for `need`, and also for the checkpoints that are queued (portion.h) but not written yet. */
-static enum err check_with_checkpoints(const struct store_recovery *r, uint32_t cores,
-                                       struct room need)
-{
-    add_files(&need, r->filling->checkpoints.len + r->syncing->checkpoints.len);
-    need.bytes += r->filling->checkpoint_bytes + r->syncing->checkpoint_bytes;
-    return room_check(r->env, r->data_dir, cores, need);
-}
-
 /* A log whose files do not grow may use the space that is kept free (the floor in room.h), because its new checkpoint replaces the old. */
 enum err recovery_room_for(const struct plog *l, struct recovered_log *log, const char *dir)
 {
@@ -154,9 +145,9 @@ enum err recovery_room_for(const struct plog *l, struct recovered_log *log, cons
     uint32_t cores = need.bytes == 0 ? 0 : l->store->disk->count;
     add_files(&need, needs_checkpoint(log));
     log->need = need;
-    enum err e = need.bytes == 0 ? OK : check_with_checkpoints(r, cores, need);
+    enum err e = need.bytes == 0 ? OK : room_check(r->env, r->data_dir, cores, need);
     if (e != OK && r->filling->checkpoints.len + r->syncing->checkpoints.len > 0) {
-        recovery_sync(r);
+        recovery_sync(r); /* frees the old checkpoints */
         e = room_check(r->env, r->data_dir, cores, need);
     }
     return e;

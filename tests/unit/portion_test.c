@@ -2,9 +2,13 @@
 #include "storage/recovery/portion.h"
 
 #include "base/env_linux.h"
+#include "storage/recovery/deferred.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/unit/store_work.h"
+
+#include <stdlib.h>
+#include <unistd.h>
 
 enum { LOGS = 10, MEMORY_BYTES = 8 << 20, FAILING = 4 };
 
@@ -171,15 +175,44 @@ TEST(a_checkpoint_that_fails_at_startup_fails_only_its_log_and_loses_no_vote)
     }
 }
 
+/* Another program can take the space that startup has planned with. */
+TEST(a_checkpoint_that_finds_no_space_at_startup_defers_its_log)
+{
+    struct many m = after_elections(1, 2);
+    const struct sim_disk_fault fault = {.op = SIM_DISK_WRITE,
+                                         .path_part = "-4/checkpoint",
+                                         .nth = 1,
+                                         .for_ever = true,
+                                         .err = ERR_NOSPACE};
+
+    sim_disk_fault_add(sim_node_disk(m.node), &fault);
+    CHECK_OK(start(&m));
+    for (int i = 0; i < LOGS; i++) {
+        CHECK(plog_is_deferred(m.logs[i]) == (i == FAILING));
+    }
+    sim_disk_faults_clear(sim_node_disk(m.node));
+    m.store->inline_jobs = true;
+    m.store->now_us = deferred_deadline_us(m.store);
+    deferred_run(m.store);
+    CHECK(plog_can_reopen(m.logs[FAILING]));
+    end_process(&m, true);
+    check_and_free(&m, 2);
+}
+
 TEST(a_portion_is_synced_by_a_real_helper_thread)
 {
+    char path[] = "/tmp/weir-portion-XXXXXX";
     struct env *env;
+    int file;
 
     CHECK_OK(env_linux_new(&env));
+    CHECK_EQ(close(mkstemp(path)), 0);
+    CHECK_OK(env_open(env, path, ENV_OPEN_WRITE, &file));
+    CHECK_OK(env_unlink(env, path));
     struct portion *p = portion_new(env);
 
     CHECK(p != NULL);
-    CHECK_OK(portion_add_checkpoint(p, BYTES("x"), NULL, "/nonexistent/topics/many/0"));
+    CHECK_OK(portion_add_checkpoint(p, file, NULL, "/nonexistent/topics/many/0"));
     portion_sync_begin(p);
     CHECK(p->lane != NULL);
     portion_wait(p);
