@@ -112,7 +112,7 @@ static enum err search(struct search *s, const struct config *config)
     if (s->home == DIRECTORY_NONE && s->used != DIRECTORY_NONE && s->confirmed != 0) {
         return fail(ERR_USAGE,
                     "no directory has this node's metadata, but %.*s is in use or unreadable: "
-                    "mount that disk, or see docs/disks.md if it is lost",
+                    "mount the disk with the metadata, or see docs/disks.md if it is lost",
                     BYTES_ARG(s->paths[s->used]));
     }
     return OK;
