@@ -23,6 +23,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -133,7 +134,16 @@ struct lookup {
     union sock_address found;
     enum err err;
     char why[LOOKUP_WHY_BYTES];
+    /* The thread and its caller share the struct. The second to release it frees it. */
+    atomic_bool has_one_owner;
 };
+
+static void release_lookup(struct lookup *l)
+{
+    if (atomic_exchange(&l->has_one_owner, true)) {
+        mem_free(l);
+    }
+}
 
 static void *look_up(void *context)
 {
@@ -141,11 +151,12 @@ static void *look_up(void *context)
 
     l->err = resolve(&l->name, &l->found);
     (void)snprintf(l->why, sizeof(l->why), "%s", l->err == OK ? "" : err_reason());
+    release_lookup(l);
     return NULL;
 }
 
 /* getaddrinfo(3) cannot be interrupted, and waits many seconds for a silent name server. A process that is stopping leaves the
- * thread behind and exits. False: it was left, and still owns `l`. */
+ * thread behind and exits. Returns false in that case. */
 static bool look_up_unless_stopped(struct lookup *l)
 {
     pthread_t thread;
@@ -181,13 +192,14 @@ static enum err net_resolve(struct env *e, const char *host, struct env_address 
     }
     l->name = name;
     if (!look_up_unless_stopped(l)) {
+        release_lookup(l);
         return fail(ERR_NOT_FOUND, "cannot resolve host '%s': the process is stopping", host);
     }
     enum err result = l->err == OK ? OK : fail(l->err, "%s", l->why);
     if (result == OK) {
         to_text(&l->found, out);
     }
-    mem_free(l);
+    release_lookup(l);
     return result;
 }
 
