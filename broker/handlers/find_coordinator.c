@@ -105,8 +105,8 @@ static struct bytes message_of(enum kafka_error error)
     return error == KAFKA_NONE ? BYTES("NONE") : bytes_of(kafka_error_info(error)->text);
 }
 
-/* The one that leads its partition; until that is known, the one that is to. A client that comes to the wrong one
- * asks again. */
+/* Returns the leader of the key's partition, or -1 if none is known. The preferred leader is no substitute: until it is elected it
+ * responds with NOT_COORDINATOR, which librdkafka passes on to the application. */
 static int32_t coordinator_of(const struct request *rq, int8_t key_type, struct bytes key)
 {
     if (key_type == KEY_SHARE) {
@@ -114,10 +114,7 @@ static int32_t coordinator_of(const struct request *rq, int8_t key_type, struct 
     }
     const struct image_topic *topic = access_checked_topic(rq->image, topic_of(key_type));
     ASSERT(topic != NULL);
-    int32_t partition = group_partition_of(key, topic->partition_count);
-    int32_t leader = leader_of(topic, partition).broker;
-
-    return leader >= 0 ? leader : topic->partitions[partition].leader;
+    return leader_of(topic, group_partition_of(key, topic->partition_count)).broker;
 }
 
 /* The coordinator, or a view of none and the reason. */

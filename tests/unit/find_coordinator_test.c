@@ -45,6 +45,37 @@ static void bench_init(struct bench *b, struct arena *arena, int16_t version, bo
     CHECK_OK(image_edit_finish(e, 1, &b->rq.image));
 }
 
+static void elect(struct bench *b, struct leader leader)
+{
+    leader_update_known(image_topic_by_name(b->rq.image, OFFSETS_TOPIC), 0, leader);
+}
+
+static enum kafka_error find_group(struct bench *b)
+{
+    struct find_coordinator_request in;
+    struct find_coordinator_response out;
+
+    find_coordinator_request_init(&in);
+    find_coordinator_response_init(&out);
+    in.key = BYTES("group");
+    handle_find_coordinator(&b->rq, &in, &out);
+    CHECK_EQ(out.node_id, out.error_code == KAFKA_NONE ? 7 : -1);
+    return out.error_code;
+}
+
+TEST(no_coordinator_is_named_while_its_partition_has_no_leader)
+{
+    struct bench *b = ARENA_NEW(arena, struct bench);
+
+    bench_init(b, arena, 3, true);
+    CHECK_EQ(find_group(b), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    elect(b, (struct leader){7, 1});
+    CHECK_EQ(find_group(b), KAFKA_NONE);
+    leader_stepped_down(image_topic_by_name(b->rq.image, OFFSETS_TOPIC), 0, (struct leader){7, 1});
+    CHECK_EQ(find_group(b), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    image_unref(b->rq.image);
+}
+
 TEST(a_group_is_coordinated_by_this_node)
 {
     struct bench *b = ARENA_NEW(arena, struct bench);
@@ -52,6 +83,7 @@ TEST(a_group_is_coordinated_by_this_node)
     struct find_coordinator_response out;
 
     bench_init(b, arena, 3, true);
+    elect(b, (struct leader){7, 1});
     find_coordinator_request_init(&in);
     find_coordinator_response_init(&out);
     in.key = BYTES("group");
@@ -74,7 +106,7 @@ TEST(a_group_is_coordinated_where_its_partition_is_led)
     bench_init(b, arena, 3, true);
     find_coordinator_request_init(&in);
     in.key = BYTES("group");
-    leader_update_known(image_topic_by_name(b->rq.image, OFFSETS_TOPIC), 0, (struct leader){8, 1});
+    elect(b, (struct leader){8, 1});
     for (int fenced = 0; fenced < 2; fenced++) {
         const struct image *before = b->rq.image;
         CHECK_OK(image_edit_new(before, &e));
@@ -105,6 +137,7 @@ TEST(many_keys_are_answered_one_by_one)
                  {3, KAFKA_INVALID_REQUEST}};
 
     bench_init(b, arena, 6, true);
+    elect(b, (struct leader){7, 1});
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         find_coordinator_request_init(&in);
         find_coordinator_response_init(&out);
