@@ -8,9 +8,9 @@ from pathlib import Path
 from ask import Client, patiently
 from batch import batch, record
 from cli import retry, rows, weir
-from cluster import Cluster, create, kill_nodes, on_leader
+from cluster import Cluster, create, kill_nodes, on_leader, wait_for_replicas
 from links import small_node, values
-from lost_disks_test import create_on, is_reassigning, reassign
+from lost_disks_test import PARTITIONS, create_on, is_reassigning, reassign
 from node import WAIT_S, WEIR, Node, Tests, run, until
 from standby_test import PROMOTE, follow
 from transaction_client import AnyNode, Producer, committed, finish, refused, repeat
@@ -154,6 +154,30 @@ def a_copy_from_before_a_move_is_restored(first_replicas, moves):
         move(3)
         write(cluster, "t", b"c")
         assert committed(AnyNode(cluster), "t", 0) == [b"kept", b"a", b"b", b"c"]
+
+
+def the_folder_of_another_replica_is_noticed(has_inventory):
+    """Without the inventory of the last shutdown, only its replica id gives the folder away."""
+    with Cluster() as cluster:
+        source, node, _ = cluster.members
+        create_on(source, [1, 2, 3])
+        write(cluster, "t", b"a")
+        wait_for_replicas(cluster, "t", 3, PARTITIONS)
+        node.stop()
+        write(cluster, "t", b"b")
+        source.stop()
+        put_back(folder(node, "t"), folder(source, "t"))
+        source.start()
+        if not has_inventory:
+            Path(node.data, "inventory").unlink()
+            node.begin()
+            assert node.process.wait(WAIT_S) == 1 and "belongs to another replica" in node.logged()
+            mark_restored(folder(node, "t"))
+        node.start()
+        write(cluster, "t", b"c")
+        reassign(source, [2])
+        until(lambda: not is_reassigning(source))
+        assert committed(AnyNode(cluster), "t", 0) == [b"a", b"b", b"c"]
 
 
 def a_partition_is_restored_from_the_journal_of_a_copy():
@@ -382,6 +406,8 @@ for with_trim in False, True:
     tests.test(a_marked_copy_is_recovered_after_a_crash, with_trim)
 for replicas, targets in ([1], [2]), ([2], [2]), ([1, 2, 3], [2]), ([2], [2, 1]):
     tests.test(a_copy_from_before_a_move_is_restored, replicas, targets)
+for with_inventory in False, True:
+    tests.test(the_folder_of_another_replica_is_noticed, with_inventory)
 tests.test(a_partition_is_restored_from_the_journal_of_a_copy)
 tests.test(a_replay_onto_older_segments_fails)
 tests.test(any_mark_is_accepted)

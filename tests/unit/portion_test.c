@@ -2,6 +2,7 @@
 #include "storage/recovery/portion.h"
 
 #include "base/env_linux.h"
+#include "base/mem.h"
 #include "storage/recovery/deferred.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
@@ -197,6 +198,24 @@ TEST(a_checkpoint_that_finds_no_space_at_startup_defers_its_log)
     CHECK(plog_can_reopen(m.logs[FAILING]));
     end_process(&m, true);
     check_and_free(&m, 2);
+}
+
+TEST(a_failed_allocation_at_any_moment_of_a_startup_loses_no_vote)
+{
+    uint64_t n = 0;
+
+    for (bool has_failed = true; has_failed;) {
+        struct many m = after_elections(1, 2);
+
+        (void)mem_fail_nth(++n);
+        const enum err e = start(&m);
+
+        has_failed = mem_fail_nth(0) == 0;
+        CHECK_SAYS(e == OK || (e == ERR_NOMEM && has_failed), "allocation %d", (int)n);
+        end_process(&m, true);
+        check_and_free(&m, 2);
+    }
+    CHECK(n > LOGS);
 }
 
 TEST(a_portion_is_synced_by_a_real_helper_thread)
