@@ -25,6 +25,7 @@
 #include "protocol/record.h"
 #include "storage/direct.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum {
@@ -194,10 +195,12 @@ static enum err open_source(struct cleaning *c)
             ? segment_scan_open(&c->scan, c->env, path, 0)
             : segment_scan_open_direct(&c->scan, c->env, path));
     c->scanning = true;
+    c->next_offset = c->sources[c->at].name.base;
     return OK;
 }
 
-/* Reads the next batch of the source segment. At the end of the segment, closes it and returns ERR_NOT_FOUND. */
+/* Reads the next batch of the source segment. At the end of the segment, closes it and returns ERR_NOT_FOUND. The checksum does not
+ * cover the batch's offset, and with a wrong one the pass would keep the wrong value of a key. */
 static enum err next_batch(struct cleaning *c, struct batch *b)
 {
     if (!c->scanning) {
@@ -213,7 +216,13 @@ static enum err next_batch(struct cleaning *c, struct batch *b)
     }
     c->scan.read_bytes = c->piece_bytes;
     enum err e = segment_scan_next(&c->scan, b);
-    return e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment is truncated") : e;
+    TRY(e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment is truncated") : e);
+    if (b->header.base_offset != c->next_offset) {
+        return fail(ERR_CORRUPT, "the batch at offset %" PRId64 " claims offset %" PRId64,
+                    c->next_offset, b->header.base_offset);
+    }
+    c->next_offset = batch_next_offset(&b->header);
+    return OK;
 }
 
 static void map_ends(struct cleaning *c, int64_t at)

@@ -64,6 +64,7 @@ struct cleaning {
     bool mapped;
     uint32_t at; /* index of the source being read */
     struct segment_scan scan;
+    int64_t next_offset; /* the offset that the scan's next batch must have */
     bool scanning;
     bool keeps_old; /* keep tombstones: a batch was too large to inspect, or a replica lags */
     int out_file;

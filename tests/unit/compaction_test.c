@@ -77,6 +77,39 @@ TEST(a_compacted_log_has_the_last_value_of_each_key)
     work_end(h, sim);
 }
 
+/* The checksum does not cover a batch's offset. With a higher one, its records would replace all later values of their keys. */
+TEST(a_batch_with_a_corrupt_offset_is_not_compacted)
+{
+    struct sim *sim;
+    struct storage_host *h = host_of(&sim, 3, NULL);
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    struct segment_scan scan;
+    struct keyed_log k;
+    struct batch b;
+
+    CHECK_OK(storage_start(h, 1));
+    keyed_log_init(&k, h, LOG, 50);
+    append(&k, 400);
+    CHECK_OK(storage_stop(h));
+    CHECK_OK(storage_start(h, 1));
+    keyed_log_reopened(&k);
+    struct plog *l = h->logs[LOG].log;
+
+    plog_dir(l, dir);
+    segment_path(dir, &plog_segment_of(l, 0)->name, ".log", path);
+    CHECK_OK(segment_scan_open(&scan, l->store->env, path, 0));
+    for (int i = 0; i < 3; i++) {
+        CHECK_OK(segment_scan_next(&scan, &b));
+    }
+    CHECK(sim_disk_flip(sim_node_disk(h->node), path, scan.position + 3, 0x10));
+    segment_scan_close(&scan);
+    compact(&k, &eager);
+    CHECK_EQ(plog_segment_of(l, 0)->name.generation, 0);
+    CHECK(plog_has_corruption(l));
+    keyed_log_deinit(&k);
+    work_end(h, sim);
+}
+
 /* Returns the duration in milliseconds. */
 static int64_t compact_once(struct keyed_log *k, const struct plog_compaction *how, bool hurry)
 {
