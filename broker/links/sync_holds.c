@@ -27,8 +27,9 @@ static void finish(struct task *t, enum kafka_error error)
     if (error != KAFKA_NONE) {
         step_error(t, error, BYTES_NULL,
                    "The source may delete finished jobs before they are copied, because the link "
-                   "cannot commit to its group %.*s, which needs Read.",
-                   BYTES_ARG(s->commit.group_id));
+                   "cannot commit to its group %.*s%s",
+                   BYTES_ARG(s->commit.group_id),
+                   error == KAFKA_GROUP_AUTHORIZATION_FAILED ? ", which needs Read" : "");
     }
     step_finish(t);
 }
