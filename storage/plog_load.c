@@ -17,7 +17,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/sort.h"
+#include "storage/epochs.h"
 #include "storage/load_fill.h"
 #include "storage/load_source.h"
 #include "storage/read_ahead.h"
@@ -46,27 +46,20 @@ static void load_work(struct store_job *j)
 
 /* -- the result -- */
 
-/* How many of the log's epochs begin at or before the offset. */
-static uint32_t epochs_up_to(const struct plog *l, int64_t offset)
-{
-    return LOWER_BOUND(i, l->epoch_count, l->epochs[i].offset <= offset);
-}
-
 /* Ends the chunk before the first batch whose leader epoch differs from the one in memory. Returns false if that is the wanted batch. */
 static bool verify_epochs(const struct plog *l, struct load *d)
 {
     struct bytes rest = {d->chunk->at, d->used};
-    uint32_t i = epochs_up_to(l, d->expect);
+    const struct epochs epochs = epochs_of(l);
+    const uint32_t i = epochs_up_to(&epochs, d->expect);
     struct batch b;
 
     if (!d->has_other_epochs && i > 0 && l->epochs[i - 1].epoch == d->epoch &&
-        i == epochs_up_to(l, d->next_offset)) {
+        i == epochs_up_to(&epochs, d->next_offset)) {
         return true;
     }
     while (batch_next(&rest, &b) == OK) {
-        i = epochs_up_to(l, b.header.base_offset);
-        if (i > 0 && !batch_is_internal(&b.header) &&
-            l->epochs[i - 1].epoch != b.header.leader_epoch) {
+        if (!epochs_match(&epochs, &b.header)) {
             d->used = (size_t)(b.bytes.at - d->chunk->at);
             d->next_offset = b.header.base_offset;
             break;

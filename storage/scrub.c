@@ -14,7 +14,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/sort.h"
+#include "storage/epochs.h"
 #include "storage/scrub_position.h"
 #include "storage/storage_internal.h"
 
@@ -39,8 +39,7 @@ struct scrub_job {
     struct scrub_cursor at; /* the job starts at this cursor and advances it */
     uint64_t from,
         limit; /* file positions: where the step began, and where the flushed data ends */
-    struct epoch_run *epochs; /* a copy of the log's leader epochs */
-    uint32_t epoch_count;
+    struct epochs epochs; /* a copy, which the job owns */
     int file;
     uint8_t *piece;
     uint64_t piece_position;
@@ -68,13 +67,6 @@ static enum err bytes_at(struct scrub_job *x, uint64_t position, size_t want, st
     return OK;
 }
 
-static bool epoch_fits(const struct scrub_job *x, const struct batch_header *h)
-{
-    uint32_t i = LOWER_BOUND(k, x->epoch_count, x->epochs[k].offset <= h->base_offset);
-
-    return i == 0 || batch_is_internal(h) || x->epochs[i - 1].epoch == h->leader_epoch;
-}
-
 /* Moves the cursor past a good batch. */
 static enum err verify_batch(struct scrub_job *x)
 {
@@ -91,7 +83,7 @@ static enum err verify_batch(struct scrub_job *x)
         memcpy(header + done, part.at, part.len);
     }
     if (batch_header_read((struct bytes){header, sizeof(header)}, &h) != OK ||
-        batch_size(&h) > left || h.base_offset != x->at.offset || !epoch_fits(x, &h)) {
+        batch_size(&h) > left || h.base_offset != x->at.offset || !epochs_match(&x->epochs, &h)) {
         return fail(ERR_CORRUPT, "a batch header has a wrong format, length, offset or epoch");
     }
     uint32_t crc = batch_crc((struct bytes){header, sizeof(header)});
@@ -132,7 +124,7 @@ static void scrub_drop(struct store_job *j)
 
     segment_unuse(x->segment, j->store);
     plog_unuse(x->log);
-    mem_free(x->epochs);
+    epochs_free(&x->epochs);
     mem_free(x->piece);
     mem_free(x);
 }
@@ -282,17 +274,12 @@ static bool start_step(struct segment *g, const struct scrub_cursor *at, bool of
         .at = *at,
         .from = at->position,
         .limit = MIN(segment_end(g), l->flushed_at) - g->at,
-        .epochs = mem_zalloc(l->epoch_count + 1, sizeof(*l->epochs)),
-        .epoch_count = l->epoch_count,
         .piece = mem_pages(PIECE_BYTES)};
     l->users++;
     segment_use(g);
-    if (x->epochs == NULL || x->piece == NULL) {
+    if (x->piece == NULL || epochs_copy(l, &x->epochs) != OK) {
         scrub_drop(&x->job);
         return false;
-    }
-    for (uint32_t i = 0; i < l->epoch_count; i++) {
-        x->epochs[i] = l->epochs[i];
     }
     if (!of_suspect && s->now_us >= s->scrub.save_us) {
         x->saves = true;

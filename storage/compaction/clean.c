@@ -78,6 +78,7 @@ void clean_deinit(struct cleaning *c)
     buf_deinit(&c->records);
     buf_deinit(&c->rebased);
     mem_free(c->sources);
+    epochs_free(&c->epochs);
     clean_spilled_deinit(&c->spilled);
     *c = (struct cleaning){.out_file = -1};
 }
@@ -188,19 +189,19 @@ static enum err map_batch(struct cleaning *c, const struct batch *b, bool *full)
 
 static enum err open_source(struct cleaning *c)
 {
+    const struct clean_source *source = &c->sources[c->at];
     char path[ENV_PATH_BYTES];
 
-    segment_path(c->dir, &c->sources[c->at].name, ".log", path);
-    TRY(c->sources[c->at].bytes < c->direct_bytes
-            ? segment_scan_open(&c->scan, c->env, path, 0)
-            : segment_scan_open_direct(&c->scan, c->env, path));
+    segment_path(c->dir, &source->name, ".log", path);
+    TRY(source->bytes < c->direct_bytes
+            ? segment_scan_open(&c->scan, c->env, path, 0, source->name.base)
+            : segment_scan_open_direct(&c->scan, c->env, path, source->name.base));
     c->scanning = true;
-    c->next_offset = c->sources[c->at].name.base;
     return OK;
 }
 
-/* Reads the next batch of the source segment. At the end of the segment, closes it and returns ERR_NOT_FOUND. The checksum does not
- * cover the batch's offset, and with a wrong one the pass would keep the wrong value of a key. */
+/* Reads the next batch of the source segment. At the end of the segment, closes it and returns ERR_NOT_FOUND. A corrupt batch
+ * fails the pass, because the new segment would count as intact and would never be repaired. */
 static enum err next_batch(struct cleaning *c, struct batch *b)
 {
     if (!c->scanning) {
@@ -217,11 +218,10 @@ static enum err next_batch(struct cleaning *c, struct batch *b)
     c->scan.read_bytes = c->piece_bytes;
     enum err e = segment_scan_next(&c->scan, b);
     TRY(e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment is truncated") : e);
-    if (b->header.base_offset != c->next_offset) {
-        return fail(ERR_CORRUPT, "the batch at offset %" PRId64 " claims offset %" PRId64,
-                    c->next_offset, b->header.base_offset);
+    if (!epochs_match(&c->epochs, &b->header)) {
+        return fail(ERR_CORRUPT, "the batch at offset %" PRId64 " has a wrong leader epoch",
+                    b->header.base_offset);
     }
-    c->next_offset = batch_next_offset(&b->header);
     return OK;
 }
 

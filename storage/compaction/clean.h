@@ -11,6 +11,7 @@
 #include "storage/compaction/clean_spilled.h"
 #include "storage/compaction/clean_transactions.h"
 #include "storage/compaction/key_map.h"
+#include "storage/epochs.h"
 #include "storage/storage_internal.h"
 
 struct compression;
@@ -37,6 +38,7 @@ struct cleaning {
     char dir[ENV_PATH_BYTES];
     struct clean_source *sources; /* consecutive segments; this struct owns the array */
     uint32_t count;
+    struct epochs epochs;   /* a copy, which this struct owns */
     int64_t dirty_from;     /* below this offset each key appears only once */
     int64_t limit;          /* the record just before this offset is always kept */
     struct expiry_time now; /* when the pass began */
@@ -64,7 +66,6 @@ struct cleaning {
     bool mapped;
     uint32_t at; /* index of the source being read */
     struct segment_scan scan;
-    int64_t next_offset; /* the offset that the scan's next batch must have */
     bool scanning;
     bool keeps_old; /* keep tombstones: a batch was too large to inspect, or a replica lags */
     int out_file;

@@ -404,6 +404,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     to->direct_bytes = bypass_large_file_bytes(l->store);
     to->secret[0] = env_random(env);
     to->secret[1] = env_random(env);
+    TRY(epochs_copy(l, &to->epochs));
     TRY(producers_remembered(l->producers, &to->remembered));
     TRY(producers_files(l->producers, &to->spilled.files));
     to->transactions.keeps_markers = l->must_checkpoint || c->keeps_ends;

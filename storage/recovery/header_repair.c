@@ -72,10 +72,10 @@ static bool is_followed(struct env *env, const char *path, uint64_t limit,
     struct segment_scan c;
     struct batch b;
 
-    if (len == 0 || len >= limit || segment_scan_open(&c, env, path, len) != OK) {
+    if (len == 0 || len >= limit || segment_scan_open(&c, env, path, len, h->base) != OK) {
         return len > 0 && len == limit;
     }
-    bool follows = segment_scan_next(&c, &b) == OK && b.header.base_offset == h->base;
+    bool follows = segment_scan_next(&c, &b) == OK;
     segment_scan_close(&c);
     return follows;
 }

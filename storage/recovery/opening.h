@@ -97,8 +97,8 @@ enum err opening_recover_producers(struct opening *o, const struct segment_name 
 /* -- defined in opening_scan.c -- */
 /* Logs and counts corruption. The bytes are kept. */
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what);
-/* Adds the next batch to `g`, which is the last segment so far. Returns ERR_CORRUPT if the batch does not continue the log, or
- * ERR_NOMEM. */
+/* Adds the next batch to `g`, which is the last segment so far. The batch must begin at the log's end offset. Returns ERR_CORRUPT if it
+ * does not continue the log otherwise, or ERR_NOMEM. */
 enum err opening_take(struct opening *o, struct segment *g, const struct batch *b);
 /* Blocks. Scans and verifies the files from the checkpoint to their end. */
 enum err opening_scan(struct opening *o);

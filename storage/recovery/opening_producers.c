@@ -37,7 +37,7 @@ static enum err scan_deleted(struct opening *o, const struct segment_name *name,
     enum err e = OK;
 
     segment_path(o->dir, name, ".log", path);
-    TRY(segment_scan_open(&c, o->env, path, 0));
+    TRY(segment_scan_open(&c, o->env, path, 0, name->base));
     while (e == OK && (e = segment_scan_next(&c, &b)) == OK && b.header.base_offset <= *end) {
         if (!batch_is_internal(&b.header) && batch_next_offset(&b.header) > *end) {
             *end = batch_next_offset(&b.header);

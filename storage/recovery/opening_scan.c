@@ -57,9 +57,8 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
     const struct batch_header *h = &b->header;
     bool opens = g->summary.bytes == 0;
 
-    if (h->base_offset != l->end.offset || (h->last_offset_delta < 0 && !batch_is_internal(h)) ||
-        h->leader_epoch < plog_epoch(l)) {
-        return fail(ERR_CORRUPT, "offset %" PRId64 " or epoch %" PRId32 " out of order",
+    if ((h->last_offset_delta < 0 && !batch_is_internal(h)) || h->leader_epoch < plog_epoch(l)) {
+        return fail(ERR_CORRUPT, "offset %" PRId64 " of epoch %" PRId32 " is out of order",
                     h->base_offset, h->leader_epoch);
     }
     if (opens != (batch_is_internal(h) && opens)) {
@@ -131,7 +130,8 @@ static bool is_followed(const struct opening *o, const struct segment *g,
     size_t got = 0;
 
     segment_path(o->dir, &g->name, ".log", path);
-    if (g->summary.bytes == 0 || segment_scan_open(&c, o->env, path, g->summary.bytes) != OK) {
+    if (g->summary.bytes == 0 ||
+        segment_scan_open(&c, o->env, path, g->summary.bytes, o->log->end.offset) != OK) {
         return false;
     }
     bool follows = env_read(o->env, c.file, header, sizeof(header), c.position, &got) == OK &&
@@ -142,10 +142,10 @@ static bool is_followed(const struct opening *o, const struct segment *g,
     if (follows) {
         *out = (struct recovered_entry){.position = c.position + batch_size(&h),
                                         .offset = batch_next_offset(&h)};
-        segment_scan_seek(&c, out->position);
+        segment_scan_seek(&c, out->position, out->offset);
         follows = (journaled != NULL && journaled->position == out->position &&
                    journaled->offset == out->offset) ||
-                  (segment_scan_next(&c, &next) == OK && next.header.base_offset == out->offset);
+                  segment_scan_next(&c, &next) == OK;
     }
     segment_scan_close(&c);
     return follows;
@@ -200,7 +200,7 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
         return segment_file_cut(o->env, path, position); /* a torn tail */
     }
     if (repair_header(o, g, c->size)) {
-        segment_scan_seek(c, 0);
+        segment_scan_seek(c, 0, l->end.offset);
         *resumes = true;
         return OK;
     }
@@ -214,7 +214,7 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     }
     if (resume_at != NULL && resume_at->offset >= l->end.offset) {
         skip_to(o, g, resume_at->position, resume_at->offset);
-        segment_scan_seek(c, resume_at->position);
+        segment_scan_seek(c, resume_at->position, resume_at->offset);
         *resumes = true;
     } else if (next_base >= l->end.offset) {
         skip_to(o, g, c->size, next_base);
@@ -251,7 +251,7 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
 
     segment_path(o->dir, &g->name, ".log", path);
     o->header_ms = INT64_MAX;
-    TRY(segment_scan_open(&c, o->env, path, g->summary.bytes));
+    TRY(segment_scan_open(&c, o->env, path, g->summary.bytes, o->log->end.offset));
     enum err e = OK;
     while (e == OK && resumes) {
         e = segment_scan_next(&c, &b);

@@ -132,7 +132,7 @@ static enum err read_header(const struct opening *o, const struct segment_name *
     struct batch b;
 
     segment_path(o->dir, name, ".log", path);
-    TRY(segment_scan_open(&c, o->env, path, 0));
+    TRY(segment_scan_open(&c, o->env, path, 0, SEGMENT_SCAN_ANY_OFFSET));
     enum err e = segment_scan_next(&c, &b);
     if (e == OK &&
         (internal_batch_parse(b.bytes, &in) != OK || segment_header_parse(in.payload, out) != OK)) {
@@ -154,7 +154,7 @@ static enum err reaches_start(const struct opening *o, const struct segment_name
     enum err e;
 
     segment_path(o->dir, name, ".log", path);
-    TRY(segment_scan_open(&c, o->env, path, 0));
+    TRY(segment_scan_open(&c, o->env, path, 0, name->base));
     while ((e = segment_scan_next(&c, &b)) == OK) {
         found += batch_is_internal(&b.header) ? 1 : 0;
         end = batch_next_offset(&b.header);
@@ -217,27 +217,46 @@ static enum err file_size(const struct opening *o, const struct segment_name *na
     return e != OK ? e : closed;
 }
 
-/* The checkpoint is older than the compaction: what it says of the segment is found out anew. */
+/* Sets the largest timestamp of `g` to the largest one of the checkpoint's segments from `g` up to the offset `end`. */
+static void merge_timestamps(const struct checkpoint *c, struct segment_summary *g, int64_t end)
+{
+    for (const struct segment_summary *s = g;
+         s < c->segments + c->segment_count && s->base_offset < end; s++) {
+        if (s->max_timestamp > g->max_timestamp) {
+            g->max_timestamp = s->max_timestamp;
+            g->max_timestamp_offset = s->max_timestamp_offset;
+        }
+    }
+}
+
+/* Updates the summary of a segment that was compacted after the checkpoint. If the file is corrupt, its largest timestamp is taken from
+ * the segments that it replaced. With a smaller one, retention would delete records early and searches by time would skip them. */
 static enum err measure(const struct opening *o, const struct segment_name *name, uint64_t size,
                         struct segment_summary *g)
 {
+    struct segment_summary found = *g;
     char path[ENV_PATH_BYTES];
     struct segment_scan c;
     struct batch b;
     enum err e;
 
     segment_path(o->dir, name, ".log", path);
-    TRY(segment_scan_open(&c, o->env, path, 0));
-    g->bytes = size;
-    g->max_timestamp = BATCH_NO_TIMESTAMP;
+    TRY(segment_scan_open(&c, o->env, path, 0, name->base));
+    found.bytes = g->bytes = size;
+    found.max_timestamp = BATCH_NO_TIMESTAMP;
     while ((e = segment_scan_next(&c, &b)) == OK) {
-        if (!batch_is_internal(&b.header) && b.header.max_timestamp > g->max_timestamp) {
-            g->max_timestamp = b.header.max_timestamp;
-            g->max_timestamp_offset = b.header.base_offset;
+        if (!batch_is_internal(&b.header) && b.header.max_timestamp > found.max_timestamp) {
+            found.max_timestamp = b.header.max_timestamp;
+            found.max_timestamp_offset = b.header.base_offset;
         }
     }
     segment_scan_close(&c);
-    return e == ERR_NOT_FOUND || e == ERR_CORRUPT ? OK : e; /* a reader will tell */
+    if (e == ERR_CORRUPT) { /* a read or the scrubber reports it */
+        merge_timestamps(&o->checkpoint, g, name->end);
+        return OK;
+    }
+    *g = found;
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* Does the file agree with what the checkpoint says of segment `i`? */

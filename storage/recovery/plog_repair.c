@@ -72,14 +72,13 @@ static enum err look_for_damage(struct repairing *m)
 
     uint64_t begin = m->place.position;
 
-    enum err e = segment_scan_open(&scan, m->job.env, m->path, begin);
+    enum err e = segment_scan_open(&scan, m->job.env, m->path, begin, m->place.offset);
     if (e != OK) { /* a file that is missing or cannot be opened is corrupt as a whole */
         return e == ERR_NOT_FOUND || e == ERR_IO ? OK : e;
     }
-    while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK &&
-           b.header.base_offset == m->place.offset) {
+    while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK) {
         m->place.position = scan.position;
-        m->place.offset = batch_next_offset(&b.header);
+        m->place.offset = scan.offset;
     }
     if (e == ERR_IO) {
         pass_readable(m, &scan);

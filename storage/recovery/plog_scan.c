@@ -16,22 +16,17 @@ static enum err scan_to(struct plog *l, const struct segment *g, int64_t offset,
 
     plog_dir(l, dir);
     segment_path(dir, &g->name, ".log", path);
-    TRY(segment_scan_open(&c, l->store->env, path, sample == NULL ? 0 : sample->position));
-    int64_t expect = sample == NULL ? g->summary.base_offset : sample->offset;
+    TRY(segment_scan_open(&c, l->store->env, path, sample == NULL ? 0 : sample->position,
+                          sample == NULL ? g->summary.base_offset : sample->offset));
     enum err e = OK;
     while (e == OK && c.position < g->summary.bytes) {
-        struct damage_place place = {.position = c.position, .offset = expect};
-
         e = segment_scan_next(&c, &b);
-        if (e == OK && b.header.base_offset != expect) {
-            e = fail(ERR_CORRUPT, "offset %" PRId64 " found, expected %" PRId64,
-                     b.header.base_offset, expect);
-        }
         if (e == ERR_CORRUPT || e == ERR_IO) {
-            l->met = (struct damage_met){.scanned = true, .segment = g->name, .place = place};
+            l->met = (struct damage_met){.scanned = true,
+                                         .segment = g->name,
+                                         .place = {.position = c.position, .offset = c.offset}};
         }
-        expect = e == OK ? batch_next_offset(&b.header) : expect;
-        if (e == OK && !batch_is_internal(&b.header) && expect > offset) {
+        if (e == OK && !batch_is_internal(&b.header) && c.offset > offset) {
             e = fn(context, b.bytes);
         }
     }

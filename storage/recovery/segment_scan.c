@@ -1,9 +1,9 @@
-/* storage/recovery/segment_scan.c: a segment file read from front to back, batch by batch, each with its checksum.
+/* storage/recovery/segment_scan.c: reads a segment file from front to back, and verifies each batch.
  *
- * WHY      Start-up (what does the log hold past its checkpoint?) and state machines that replay a log read the same
- *          way: pieces of PIECE_BYTES, larger only for a batch that is larger.
- * FAILURE  Does not judge: it says that no good batch stands at a position. Whether that is a torn tail or
- *          damage is decided by who knows the durable floor.
+ * PIECES   The file is read in pieces of PIECE_BYTES. Only a larger batch gets a larger piece.
+ * OFFSETS  A batch must begin where the previous one ended. That is the only check of its base offset, which the checksum does not
+ *          cover.
+ * FAILURE  The scan only reports that a position has no valid batch. The caller decides whether that is a torn write or corruption.
  */
 #include "storage/recovery/segment_scan.h"
 
@@ -23,16 +23,18 @@ static enum err begin(struct segment_scan *c, const char *path)
 }
 
 enum err segment_scan_open(struct segment_scan *c, struct env *env, const char *path,
-                           uint64_t position)
+                           uint64_t position, int64_t offset)
 {
     *c = (struct segment_scan){
-        .env = env, .file = -1, .position = position, .read_bytes = PIECE_BYTES};
+        .env = env, .file = -1, .position = position, .offset = offset, .read_bytes = PIECE_BYTES};
     return begin(c, path);
 }
 
-enum err segment_scan_open_direct(struct segment_scan *c, struct env *env, const char *path)
+enum err segment_scan_open_direct(struct segment_scan *c, struct env *env, const char *path,
+                                  int64_t offset)
 {
-    *c = (struct segment_scan){.env = env, .file = -1, .direct = true, .read_bytes = PIECE_BYTES};
+    *c = (struct segment_scan){
+        .env = env, .file = -1, .offset = offset, .direct = true, .read_bytes = PIECE_BYTES};
     TRY(begin(c, path));
     c->piece = c->size < MEM_HUGE_PAGE_BYTES ? NULL : mem_table(MEM_HUGE_PAGE_BYTES);
     c->piece_bytes = c->piece == NULL ? 0 : MEM_HUGE_PAGE_BYTES;
@@ -48,10 +50,11 @@ void segment_scan_close(struct segment_scan *c)
     *c = (struct segment_scan){.file = -1};
 }
 
-void segment_scan_seek(struct segment_scan *c, uint64_t position)
+void segment_scan_seek(struct segment_scan *c, uint64_t position, int64_t offset)
 {
     ASSERT(!c->direct);
     c->position = position;
+    c->offset = offset;
     c->have = c->at = 0;
 }
 
@@ -96,6 +99,22 @@ static enum err refill(struct segment_scan *c, size_t want)
     return c->have < c->at ? fail(ERR_CORRUPT, "a segment was truncated while it was read") : OK;
 }
 
+/* Verifies the batch at the scan's position, and advances past it. */
+static enum err take(struct segment_scan *c, const struct batch *b)
+{
+    if (!batch_crc_ok(b->bytes)) {
+        return fail(ERR_CORRUPT, "checksum mismatch at position %" PRIu64, c->position);
+    }
+    if (c->offset != SEGMENT_SCAN_ANY_OFFSET && b->header.base_offset != c->offset) {
+        return fail(ERR_CORRUPT, "offset %" PRId64 " found, expected %" PRId64,
+                    b->header.base_offset, c->offset);
+    }
+    c->at += b->bytes.len;
+    c->position += b->bytes.len;
+    c->offset = batch_next_offset(&b->header);
+    return OK;
+}
+
 enum err segment_scan_next(struct segment_scan *c, struct batch *out)
 {
     if (c->position >= c->size) {
@@ -108,12 +127,7 @@ enum err segment_scan_next(struct segment_scan *c, struct batch *out)
         enum err e = c->have > c->at ? batch_next(&rest, out) : ERR_AGAIN;
 
         if (e == OK) {
-            if (!batch_crc_ok(out->bytes)) {
-                return fail(ERR_CORRUPT, "checksum mismatch at position %" PRIu64, c->position);
-            }
-            c->at += out->bytes.len;
-            c->position += out->bytes.len;
-            return OK;
+            return take(c, out);
         }
         if (e != ERR_AGAIN) {
             break;

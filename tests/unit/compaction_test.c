@@ -1,4 +1,5 @@
 /* tests/unit/compaction_test.c: each key keeps its last value, whatever happens meanwhile. */
+#include "base/durable_file.h"
 #include "base/mem.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
@@ -77,35 +78,89 @@ TEST(a_compacted_log_has_the_last_value_of_each_key)
     work_end(h, sim);
 }
 
-/* The checksum does not cover a batch's offset. With a higher one, its records would replace all later values of their keys. */
-TEST(a_batch_with_a_corrupt_offset_is_not_compacted)
+/* Starts the host, fills its log and restarts it, so that the log has a checkpoint and nothing cached. */
+static struct plog *fill_and_restart(struct storage_host *h, struct keyed_log *k, int keys)
 {
-    struct sim *sim;
-    struct storage_host *h = host_of(&sim, 3, NULL);
-    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
-    struct segment_scan scan;
-    struct keyed_log k;
-    struct batch b;
-
     CHECK_OK(storage_start(h, 1));
-    keyed_log_init(&k, h, LOG, 50);
-    append(&k, 400);
+    keyed_log_init(k, h, LOG, keys);
+    append(k, 400);
     CHECK_OK(storage_stop(h));
     CHECK_OK(storage_start(h, 1));
-    keyed_log_reopened(&k);
-    struct plog *l = h->logs[LOG].log;
+    keyed_log_reopened(k);
+    return h->logs[LOG].log;
+}
+
+/* Flips a bit in this byte of the log's fourth batch. */
+static void corrupt_batch(struct storage_host *h, uint64_t byte)
+{
+    const struct plog *l = h->logs[LOG].log;
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    struct segment_scan scan;
+    struct batch b;
 
     plog_dir(l, dir);
     segment_path(dir, &plog_segment_of(l, 0)->name, ".log", path);
-    CHECK_OK(segment_scan_open(&scan, l->store->env, path, 0));
+    CHECK_OK(segment_scan_open(&scan, l->store->env, path, 0, 0));
     for (int i = 0; i < 3; i++) {
         CHECK_OK(segment_scan_next(&scan, &b));
     }
-    CHECK(sim_disk_flip(sim_node_disk(h->node), path, scan.position + 3, 0x10));
+    CHECK(sim_disk_flip(sim_node_disk(h->node), path, scan.position + byte, 0x10));
     segment_scan_close(&scan);
+}
+
+/* Expects that compaction leaves a segment to be repaired if this byte of a batch is corrupt. */
+static void check_is_not_compacted(uint64_t byte)
+{
+    struct sim *sim;
+    struct storage_host *h = host_of(&sim, 3, NULL);
+    struct keyed_log k;
+    struct plog *l = fill_and_restart(h, &k, 50);
+
+    corrupt_batch(h, byte);
     compact(&k, &eager);
     CHECK_EQ(plog_segment_of(l, 0)->name.generation, 0);
     CHECK(plog_has_corruption(l));
+    keyed_log_deinit(&k);
+    work_end(h, sim);
+}
+
+/* The checksum does not cover a batch's offset. With a higher one, its records would replace all later values of their keys. */
+TEST(a_batch_with_a_corrupt_offset_is_not_compacted)
+{
+    check_is_not_compacted(3);
+}
+
+TEST(a_batch_with_a_corrupt_leader_epoch_is_not_compacted)
+{
+    check_is_not_compacted(BATCH_OVERHEAD_BYTES + 3);
+}
+
+/* The checkpoint predates the compaction, as after a crash. Retention and searches by time rely on the largest timestamp. */
+TEST(a_corrupt_compacted_segment_keeps_its_largest_timestamp)
+{
+    struct sim *sim;
+    struct storage_host *h = host_of(&sim, 3, NULL);
+    char dir[ENV_PATH_BYTES], path[2 * ENV_PATH_BYTES];
+    struct keyed_log k;
+    uint8_t checkpoint[8192];
+    size_t len;
+    struct plog *l = fill_and_restart(h, &k, 100000);
+
+    plog_dir(l, dir);
+    (void)snprintf(path, sizeof(path), "%s/checkpoint", dir);
+    CHECK_OK(
+        small_file_read(l->store->env, dir, "checkpoint", checkpoint, sizeof(checkpoint), &len));
+    l->settings.segment_bytes *= 3; /* compaction merges segments up to this size */
+    compact(&k, &eager);
+    const struct segment_summary compacted = plog_segment_of(l, 0)->summary;
+
+    CHECK_EQ(plog_segment_of(l, 0)->name.generation, 1);
+    corrupt_batch(h, BATCH_HEADER_BYTES - 1);
+    CHECK_OK(storage_stop(h));
+    sim_disk_put(sim_node_disk(h->node), path, (struct bytes){checkpoint, len});
+    CHECK_OK(storage_start(h, 1));
+    l = h->logs[LOG].log;
+    CHECK_EQ(plog_segment_of(l, 0)->summary.max_timestamp, compacted.max_timestamp);
     keyed_log_deinit(&k);
     work_end(h, sim);
 }

@@ -36,8 +36,8 @@ TEST(a_scan_gives_each_batch_and_notices_a_file_that_is_cut_under_it)
         enum err e = OK;
 
         CHECK_OK(file_write_whole(w.env, "/log", all));
-        CHECK_OK(direct ? segment_scan_open_direct(&scan, w.env, "/log")
-                        : segment_scan_open(&scan, w.env, "/log", 0));
+        CHECK_OK(direct ? segment_scan_open_direct(&scan, w.env, "/log", 0)
+                        : segment_scan_open(&scan, w.env, "/log", 0, 0));
         CHECK_OK(segment_file_cut(w.env, "/log", cut ? all.len / 2 : all.len));
         for (int i = 0; i <= BATCHES && e == OK; i++) {
             size_t position = scan.position;

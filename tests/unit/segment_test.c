@@ -88,18 +88,18 @@ TEST(a_scan_gives_every_batch_whatever_its_size)
     struct batch b;
 
     sim_disk_put(sim_node_disk(n), "/d/s", content);
-    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/s", 0));
+    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/s", 0, 0));
     for (size_t i = 0; i < COUNT_OF(sizes); i++) {
         CHECK_OK(segment_scan_next(&c, &b));
         CHECK_EQ(b.header.base_offset, i);
         CHECK_EQ(b.bytes.len, sizes[i]);
     }
     CHECK_ERR(segment_scan_next(&c, &b), ERR_NOT_FOUND);
-    segment_scan_seek(&c, 61);
+    segment_scan_seek(&c, 61, 1);
     CHECK_OK(segment_scan_next(&c, &b));
     CHECK_EQ(b.header.base_offset, 1);
     segment_scan_close(&c);
-    CHECK_ERR(segment_scan_open(&c, sim_node_env(n), "/d/nothing", 0), ERR_NOT_FOUND);
+    CHECK_ERR(segment_scan_open(&c, sim_node_env(n), "/d/nothing", 0, 0), ERR_NOT_FOUND);
     CHECK_EQ(sim_node_handle_count(n), 0);
     sim_free(sim);
 }
@@ -115,18 +115,38 @@ TEST(a_scan_stops_where_a_batch_is_wrong_or_cut_short)
     sim_disk_put(sim_node_disk(n), "/d/s", bytes_slice(content, 0, 61 + 100 + 4000));
     sim_disk_put(sim_node_disk(n), "/d/t", content);
     CHECK(sim_disk_flip(sim_node_disk(n), "/d/t", 61 + 90, 1));
-    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/s", 61));
+    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/s", 61, 1));
     CHECK_OK(segment_scan_next(&c, &b));
     CHECK_ERR(segment_scan_next(&c, &b), ERR_CORRUPT);
     CHECK_EQ(c.position, 161);
     segment_scan_close(&c);
-    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/t", 0));
+    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/t", 0, 0));
     CHECK_OK(segment_scan_next(&c, &b));
     CHECK_ERR(segment_scan_next(&c, &b), ERR_CORRUPT);
     segment_scan_close(&c);
-    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/t", 0));
+    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/t", 0, 0));
     (void)mem_fail_nth(1);
     CHECK_ERR(segment_scan_next(&c, &b), ERR_NOMEM);
+    segment_scan_close(&c);
+    sim_free(sim);
+}
+
+TEST(a_scan_stops_at_a_batch_with_a_wrong_offset)
+{
+    struct sim *sim = sim_new(1, NULL);
+    struct sim_node *n = sim_node_add(sim, "10.0.0.1");
+    struct segment_scan c;
+    struct batch b;
+
+    sim_disk_put(sim_node_disk(n), "/d/s", batches_of(arena, sizes, COUNT_OF(sizes)));
+    CHECK(sim_disk_flip(sim_node_disk(n), "/d/s", 61 + 7, 0x10));
+    CHECK_OK(segment_scan_open(&c, sim_node_env(n), "/d/s", 0, 1));
+    CHECK_ERR(segment_scan_next(&c, &b), ERR_CORRUPT);
+    segment_scan_seek(&c, 0, SEGMENT_SCAN_ANY_OFFSET);
+    CHECK_OK(segment_scan_next(&c, &b));
+    CHECK_ERR(segment_scan_next(&c, &b), ERR_CORRUPT);
+    CHECK_EQ(c.position, 61);
+    CHECK_EQ(c.offset, 1);
     segment_scan_close(&c);
     sim_free(sim);
 }
