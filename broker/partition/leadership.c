@@ -149,6 +149,15 @@ void leadership_follow(struct partition *p, const struct image_partition *now)
     }
 }
 
+/* The retries must end here, because the named leader may give leadership away before the next one, to shut down. */
+void leadership_role_changed(struct partition *p, const struct image_topic *topic)
+{
+    if (topic != NULL && p->key.partition < topic->partition_count &&
+        p->replica.role.leader == topic->partitions[p->key.partition].leader) {
+        p->lead_tries = 0;
+    }
+}
+
 /* ---- maintenance ---- */
 
 /* Returns the metadata of a replicated partition that this replica leads, and otherwise NULL. */

@@ -17,6 +17,8 @@ enum { LEADS_NAMED_MS = 10 * 1000 };
 
 /* Applies the partition's entry of a new image, which may name a new leader. */
 void leadership_follow(struct partition *p, const struct image_partition *now);
+/* Call it when the replica's role or leader has changed. `topic` may be NULL. */
+void leadership_role_changed(struct partition *p, const struct image_topic *topic);
 
 /* ---- for the tables of broker/node_modules.c ---- */
 

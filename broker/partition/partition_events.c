@@ -13,6 +13,7 @@
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/leader_updates.h"
+#include "broker/partition/leadership.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
@@ -138,6 +139,7 @@ void partition_role_changed(void *context)
     partition_enter(p);
     tail_watches_publish(p);
     maintenance_replica_moved(p);
+    leadership_role_changed(p, topic);
     if (topic != NULL) {
         partition_publish_leader(p, topic);
     }
