@@ -397,15 +397,27 @@ void scrub_close(struct store *s)
 }
 
 /* Waits RETRY_US first, so that a sector that keeps losing writes is not repaired in a tight loop. */
-void scrub_suspect(const struct segment *g)
+void scrub_suspect(struct segment *g)
 {
     struct store *s = g->log->store;
+    struct scrub *c = &s->scrub;
+    const bool is_current = plog_key_equal(&c->suspect.key, &g->log->key) &&
+                            segment_name_equal(&c->suspect.segment, &g->name);
 
-    s->scrub.suspect = (struct scrub_cursor){.key = g->log->key, .segment = g->name};
-    s->scrub.suspect_due_us = env_now_us(s->env) + RETRY_US;
+    if (c->suspect_due_us != UINT64_MAX && !is_current) {
+        if (!g->unverified) {
+            g->unverified = true;
+            corrupt_marks_changed(s);
+        }
+        return;
+    }
+    c->suspect = (struct scrub_cursor){.key = g->log->key, .segment = g->name};
+    if (c->suspect_due_us == UINT64_MAX || c->suspect_due_us == 0) { /* else it has yet to begin */
+        c->suspect_due_us = env_now_us(s->env) + RETRY_US;
+    }
 }
 
-bool scrub_verify_when_idle(const struct segment *g)
+bool scrub_verify_when_idle(struct segment *g)
 {
     struct scrub_cursor at = {.key = g->log->key, .segment = g->name};
 
@@ -440,10 +452,10 @@ uint64_t scrub_deadline_us(const struct store *s)
 
 /* -- queries about corrupt segments -- */
 
-static const struct segment *first_corrupt(const struct plog *l)
+static struct segment *first_corrupt(const struct plog *l)
 {
     list_for_each (&l->segments, link) {
-        const struct segment *g = CONTAINER_OF(link, struct segment, link);
+        struct segment *g = CONTAINER_OF(link, struct segment, link);
 
         if (g->reported) {
             return g;
@@ -476,7 +488,7 @@ bool plog_presume_corrupt(struct plog *l, int64_t offset)
 
 void plog_locate_corruption(struct plog *l)
 {
-    const struct segment *g = first_corrupt(l);
+    struct segment *g = first_corrupt(l);
     uint64_t index;
 
     if (g != NULL && !l->met.busy && !plog_damage(l, &index) &&

@@ -62,9 +62,10 @@ void scrub_init(struct store *s);
 /* Blocks. Saves the position and the corrupt segments at shutdown, after all jobs have ended. */
 void scrub_close(struct store *s);
 /* Calls scrub_suspect() unless another request is pending. Returns false if the segment cannot be verified. */
-bool scrub_verify_when_idle(const struct segment *g);
-/* Verifies this segment soon and without throttling, also when scrubbing is off. Replaces an earlier request. */
-void scrub_suspect(const struct segment *g);
+bool scrub_verify_when_idle(struct segment *g);
+/* Verifies this segment soon and without throttling, also when scrubbing is off. If another one is being verified that way, this one
+ * waits as `unverified`. */
+void scrub_suspect(struct segment *g);
 /* Call once per turn of the event loop. */
 void scrub_run(struct store *s);
 /* Returns when scrub_run() next has work, or UINT64_MAX for never. */

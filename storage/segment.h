@@ -41,7 +41,7 @@ struct segment {
     bool created;    /* the file is there */
     bool reported;   /* its damage was */
     bool marked;     /* it has a marker file (corrupt_marks.h) */
-    bool unverified; /* it had one at startup, and has not been verified since */
+    bool unverified; /* it had one at startup or is suspected, and awaits the scrubber */
     uint32_t users;  /* jobs that work with it */
     int file;        /* -1: closed */
     bool opening;    /* a flush job opens it: the descriptor that writes is the one to keep */

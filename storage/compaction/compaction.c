@@ -308,7 +308,7 @@ static size_t used_bytes(const struct cleaning *c)
 static void suspect_source(const struct compaction *x)
 {
     const struct cleaning *c = &x->cleaning;
-    const struct segment *g =
+    struct segment *g =
         c->at < c->count ? plog_segment_of(x->log, c->sources[c->at].name.base) : NULL;
 
     if (g != NULL) {

@@ -149,6 +149,29 @@ TEST(corruption_is_remembered_until_every_segment_is_restored)
     work_end(h, sim);
 }
 
+TEST(every_suspected_segment_is_verified)
+{
+    struct sim *sim;
+    struct storage_host *h = scrubbing(&sim, 6, 50000, 1 << 20);
+    struct segment *suspects[3];
+
+    h->stores[0]->scrub.due_us = UINT64_MAX;
+    for (int i = 0; i < 3; i++) {
+        suspects[i] =
+            plog_segment_of(h->logs[LOG].log, h->logs[LOG].model.batches[2 * i].base_offset);
+        flip_segment_of(h, 2 * i);
+        scrub_suspect(suspects[i]);
+    }
+    for (int i = 0; i < 20; i++) { /* a reader that keeps retrying must not postpone the checks */
+        run_for(h, SECOND_US / 2);
+        if (!suspects[0]->reported) {
+            scrub_suspect(suspects[0]);
+        }
+    }
+    CHECK(suspects[0]->reported && suspects[1]->reported && suspects[2]->reported);
+    work_end(h, sim);
+}
+
 TEST(a_failed_marker_is_written_later_and_does_not_outlive_its_segment)
 {
     for (int stops = 0; stops < 2; stops++) {
