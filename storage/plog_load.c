@@ -51,7 +51,7 @@ static bool verify_epochs(const struct plog *l, struct load *d)
 {
     struct bytes rest = {d->chunk->at, d->used};
     const struct epochs epochs = epochs_of(l);
-    const uint32_t i = epochs_up_to(&epochs, d->expect);
+    const uint32_t i = epochs_up_to(&epochs, d->expect - 1); /* those that began before the chunk */
     struct batch b;
 
     if (!d->has_other_epochs && i > 0 && l->epochs[i - 1].epoch == d->epoch &&

@@ -4,6 +4,8 @@
  *          A bad batch below this floor is corruption. If a later segment or journal entry gives a position to resume at, the scan
  *          continues there, and reads of the range get ERR_CORRUPT. Otherwise the log's end is unknown: it opens with ERR_CORRUPT,
  *          and is readable up to the bad batch. A bad batch past the floor is a torn write and is truncated.
+ * EPOCHS   No checksum covers a batch's leader epoch. If a corrupt, higher one were believed, all later batches would be out of order.
+ *          So a new epoch is compared with that of the next batch first.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -205,7 +207,7 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
         return OK;
     }
     opening_report(o, g->summary.base_offset, position,
-                   c->position >= c->size ? "unexpected end of file" : err_crumb());
+                   position >= c->size ? "unexpected end of file" : err_crumb());
     if (is_followed(o, g, resume_at, &after)) {
         resume_at = &after;
     } else if (next_base < 0 && plog_note(l).len > 0) {
@@ -242,6 +244,53 @@ static void find_append_times(const struct opening *o, int64_t *append_ms)
     }
 }
 
+/* Returns the latest leader epoch that the header of the segment at `base` allows before it, or INT32_MAX if it cannot be read. */
+static int32_t epoch_before_segment(const struct opening *o, int64_t base)
+{
+    char path[ENV_PATH_BYTES];
+    struct internal_batch in;
+    struct segment_header h;
+    struct segment_scan c;
+    struct batch b;
+
+    segment_path(o->dir, opening_name(o, opening_names_up_to(o, base) - 1), ".log", path);
+    if (segment_scan_open(&c, o->env, path, 0, base) != OK) {
+        return INT32_MAX;
+    }
+    const bool is_valid = segment_scan_next(&c, &b) == OK &&
+                          internal_batch_parse(b.bytes, &in) == OK &&
+                          segment_header_parse(in.payload, &h) == OK;
+
+    segment_scan_close(&c);
+    return is_valid ? MAX(b.header.leader_epoch, (int32_t)h.base_term) : INT32_MAX;
+}
+
+/* Returns ERR_CORRUPT if `b`, which the scan has just returned, begins a leader epoch and the log continues in an earlier one. */
+static enum err verify_new_epoch(const struct opening *o, const struct segment *g,
+                                 const struct segment_scan *c, const struct batch *b,
+                                 int64_t next_base)
+{
+    const int32_t epoch = b->header.leader_epoch;
+    int32_t next_epoch = INT32_MAX;
+    struct batch_header next;
+
+    if (g->summary.bytes == 0 || epoch <= plog_epoch(o->log)) {
+        return OK;
+    }
+    if (c->position == c->size && c->offset == next_base) {
+        next_epoch = epoch_before_segment(o, next_base);
+    } else if (below_floor(o, g->summary.base_offset, c->position) && segment_scan_peek(c, &next) &&
+               next.base_offset == c->offset) {
+        next_epoch = next.leader_epoch;
+    }
+    if (next_epoch >= plog_epoch(o->log) && next_epoch < epoch) {
+        return fail(ERR_CORRUPT,
+                    "offset %" PRId64 " has epoch %" PRId32 ", but the next batch has %" PRId32,
+                    b->header.base_offset, epoch, next_epoch);
+    }
+    return OK;
+}
+
 static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_base)
 {
     struct segment_scan c;
@@ -255,9 +304,8 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
     enum err e = OK;
     while (e == OK && resumes) {
         e = segment_scan_next(&c, &b);
-        if (e == OK) {
-            e = opening_take(o, g, &b);
-        }
+        e = e == OK ? verify_new_epoch(o, g, &c, &b, next_base) : e;
+        e = e == OK ? opening_take(o, g, &b) : e;
         if (e == ERR_NOT_FOUND &&
             (next_base < 0
                  ? !o->floor.known || !below_floor(o, g->summary.base_offset, g->summary.bytes)

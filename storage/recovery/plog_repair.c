@@ -6,6 +6,8 @@
  *          from the last good position on.
  * FIT      In the file, the new bytes must be followed by the log's next entry or by the end of the file. That fails if the peer
  *          has compacted its log differently. The broker then rebuilds the replica.
+ * STATE    If startup skipped a corrupt range, the log's epochs and indexes in memory may be wrong, and then intact batches fail
+ *          verification. Writing them again cannot help, so that also counts as a copy that does not fit.
  * CRASH    A partly written repair is still corruption, and is repaired again.
  * HEADER   A segment header is rebuilt locally (header_repair.c), even without other replicas. In an unreadable sector it must be
  *          written together with the entries there.
@@ -13,6 +15,7 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/epochs.h"
 #include "storage/storage_internal.h"
 
 enum { READ_BYTES_MAX = 1 << 20 };
@@ -27,6 +30,7 @@ struct repairing {
     uint64_t limit; /* bytes of the log in the file */
     uint64_t limit_index; /* Raft index at `limit`; 0: unknown */
     int64_t delta;        /* internal entries before `entries` */
+    struct epochs epochs; /* a copy, which the job owns */
     struct segment_header_anew header;
     bool header_rebuilt; /* the segment header was rewritten */
     /* The peer's copy, owned by the job; null if the job only locates the corruption. */
@@ -76,7 +80,8 @@ static enum err look_for_damage(struct repairing *m)
     if (e != OK) { /* a file that is missing or cannot be opened is corrupt as a whole */
         return e == ERR_NOT_FOUND || e == ERR_IO ? OK : e;
     }
-    while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK) {
+    while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK &&
+           epochs_match(&m->epochs, &b.header)) {
         m->place.position = scan.position;
         m->place.offset = scan.offset;
     }
@@ -159,6 +164,15 @@ static struct bytes choose(const struct repairing *m, int file)
     return found;
 }
 
+/* True if the file already has the first of these entries at the corrupt position, and the log's state in memory disagrees with it. */
+static bool state_is_wrong(const struct repairing *m, int file, struct bytes entries)
+{
+    struct batch b;
+
+    return batch_next(&entries, &b) == OK && !epochs_match(&m->epochs, &b.header) &&
+           has_batch_at(m, file, m->place.position, &b);
+}
+
 static enum err write_over(struct repairing *m, int file)
 {
     struct bytes part = choose(m, file), header = header_before(m);
@@ -166,7 +180,8 @@ static enum err write_over(struct repairing *m, int file)
                                        {(uint8_t *)(uintptr_t)part.at, part.len}};
     int first = header.len == 0 ? 1 : 0;
 
-    if (part.len == 0 || (m->place.position == 0 && header.len == 0)) {
+    if (part.len == 0 || (m->place.position == 0 && header.len == 0) ||
+        state_is_wrong(m, file, part)) {
         return fail(ERR_NOT_FOUND,
                     "%s: the copy does not match the corrupt range at position %" PRIu64, m->path,
                     m->place.position);
@@ -204,6 +219,7 @@ static void repair_release(struct repairing *m)
     segment_unuse(m->segment, m->job.store);
     plog_unuse(m->log);
     header_anew_deinit(&m->header);
+    epochs_free(&m->epochs);
     mem_free((void *)(uintptr_t)m->entries.at);
     mem_free(m);
 }
@@ -289,6 +305,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
         .delta = (int64_t)plog_index_of(l, place->offset) - place->offset,
         .entries = entries};
     enum err e = header_anew(l, g, l->start, &m->header);
+    e = e == OK ? epochs_copy(l, &m->epochs) : e;
     if (e != OK) {
         header_anew_deinit(&m->header);
         mem_free(m);

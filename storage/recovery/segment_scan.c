@@ -50,6 +50,20 @@ void segment_scan_close(struct segment_scan *c)
     *c = (struct segment_scan){.file = -1};
 }
 
+bool segment_scan_peek(const struct segment_scan *c, struct batch_header *out)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    size_t got = 0;
+
+    ASSERT(!c->direct);
+    if (c->have - c->at >= sizeof(header)) {
+        return batch_header_read((struct bytes){c->piece + c->at, sizeof(header)}, out) == OK;
+    }
+    return c->position < c->size &&
+           env_read(c->env, c->file, header, sizeof(header), c->position, &got) == OK &&
+           batch_header_read((struct bytes){header, got}, out) == OK;
+}
+
 void segment_scan_seek(struct segment_scan *c, uint64_t position, int64_t offset)
 {
     ASSERT(!c->direct);

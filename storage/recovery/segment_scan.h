@@ -26,6 +26,9 @@ enum err segment_scan_open_direct(struct segment_scan *c, struct env *env, const
 /* Sets *out to the next batch, a view that is valid until the next call. Its checksum and base offset are verified, its leader epoch
  * is not. ERR_NOT_FOUND: the end of the file. ERR_CORRUPT: there is no valid batch at c->position. ERR_IO, ERR_NOMEM. */
 enum err segment_scan_next(struct segment_scan *c, struct batch *out);
+/* Reads the header of the next batch without verifying it. The scan does not advance, and the last batch stays valid. Returns false
+ * if there is no readable header. Not for a direct scan. */
+bool segment_scan_peek(const struct segment_scan *c, struct batch_header *out);
 /* Continues the scan at the batch with this position and base offset. */
 void segment_scan_seek(struct segment_scan *c, uint64_t position, int64_t offset);
 void segment_scan_close(struct segment_scan *c);
