@@ -7,6 +7,7 @@
 #include "broker/controller/registration.h"
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/partition/leader_updates.h"
+#include "broker/partition/leadership.h"
 #include "broker/partition/lost_end.h"
 #include "broker/partition/near_replica.h"
 #include "broker/partition/new_producer_id.h"
@@ -162,6 +163,12 @@ void reassignment_apply_follow(struct partition *p, const struct image_partition
 void reassignment_apply_role_changed(struct partition *p)
 {
     (void)p;
+}
+
+void leadership_role_changed(struct partition *p, const struct image_topic *topic)
+{
+    (void)p;
+    (void)topic;
 }
 
 void reassignment_apply_continue(struct partition *p)
