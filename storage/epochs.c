@@ -1,4 +1,8 @@
-/* storage/epochs.c: verifies the leader epoch of a batch that was read from a file. */
+/* storage/epochs.c: verifies the leader epoch of a batch that was read from a file.
+ *
+ * LOOKUP   A data batch is found by its offset. An internal entry is found by its ordinal number, which its checksum covers, because
+ *          several entries of different epochs can share one offset.
+ */
 #include "storage/epochs.h"
 
 #include "base/mem.h"

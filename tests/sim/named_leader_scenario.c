@@ -1,4 +1,7 @@
-/* tests/sim/named_leader_scenario.c: a broker that stops just after the metadata has named it the leader of a partition. */
+/* tests/sim/named_leader_scenario.c: a broker that stops just after the metadata has named it the leader of a partition.
+ *
+ * The other replicas retry the transfer to the named leader for a while. They must not undo the transfer that it makes at shutdown.
+ */
 #include "broker/core/node.h"
 #include "schema/elect_leaders.h"
 #include "tests/sim/scenario_core.h"
