@@ -1,8 +1,8 @@
 /* broker/queues/share_start.c: share.auto.offset.reset, and resets of the start offset.
  *
  * SYNC     A start that skips records is final, and a client may fetch right after another node has acknowledged a change of the
- *          setting. So the metadata is brought up to date first. Records that arrive meanwhile are not skipped. If the controller does not
- *          respond within SYNC_US, the known setting applies.
+ *          setting. So the metadata is brought up to date first. Records that arrive meanwhile are not skipped. Without a controller
+ *          the group waits, in attempts of SYNC_US, so that the partition is released soon if the group is freed.
  * MEMORY   A search by timestamp cannot be cancelled, so it has its own memory and keeps the partition until it ends.
  */
 #include "broker/queues/share_start.h"
@@ -171,7 +171,11 @@ static void sync_done(struct metadata_sync *sync, enum err e)
     struct share_search *search = CONTAINER_OF(sync, struct share_search, sync);
     struct share_partition *sp = search->group;
 
-    if (sp != NULL && e != ERR_CLOSED) {
+    if (sp != NULL && e == ERR_AGAIN) {
+        metadata_sync_start(sp->partition->core, sync, SYNC_US);
+        return;
+    }
+    if (sp != NULL && e == OK) {
         share_start_cancel(sp);
         share_partition_refresh(sp);
         if (sp->bands == NULL && partition_log_start(sp->partition) != LOG_START_UNKNOWN &&

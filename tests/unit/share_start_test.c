@@ -4,6 +4,7 @@
 #define RESET "share.auto.offset.reset"
 
 enum { CONTROLLER = 0, OLD_RECORDS = 5, LAG_MS = 400, WAIT_MS = 3000 };
+enum { LONG_LAG_MS = 5500 }; /* longer than one attempt to sync the metadata */
 
 /* The partition has OLD_RECORDS and a leader that is not the controller. The group has the default, "latest", and has never fetched. */
 static void start(struct trio *t, struct arena *arena)
@@ -29,23 +30,25 @@ static void delay_metadata(struct trio *t, uint64_t ms)
 
 TEST(a_group_starts_by_a_setting_that_was_acknowledged_before_its_first_fetch)
 {
-    static const char *const resets[] = {"earliest", "by_duration:PT1H"};
+    static const struct {
+        const char *reset;
+        uint64_t lag_ms;
+    } cases[] = {{"earliest", LAG_MS}, {"by_duration:PT1H", LAG_MS}, {"earliest", LONG_LAG_MS}};
 
-    for (size_t i = 0; i < COUNT_OF(resets); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct trio t;
 
         start(&t, arena);
-        delay_metadata(&t, LAG_MS);
-        stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS(RESET, resets[i]));
-        CHECK_EQ(stage_fetch(&t, "a", 10, WAIT_MS)->count, OLD_RECORDS);
+        delay_metadata(&t, cases[i].lag_ms);
+        stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS(RESET, cases[i].reset));
+        CHECK_EQ(stage_fetch(&t, "a", 10, 3 * WAIT_MS)->count, OLD_RECORDS);
         trio_free(&t);
     }
 }
 
-/* With the longer delay, the wait for the metadata times out. */
 TEST(latest_does_not_skip_records_that_arrive_during_the_wait_for_metadata)
 {
-    static const uint64_t delays_ms[] = {LAG_MS, 5500};
+    static const uint64_t delays_ms[] = {LAG_MS, LONG_LAG_MS};
 
     for (size_t i = 0; i < COUNT_OF(delays_ms); i++) {
         struct trio t;
@@ -54,7 +57,7 @@ TEST(latest_does_not_skip_records_that_arrive_during_the_wait_for_metadata)
         delay_metadata(&t, delays_ms[i]);
         CHECK_EQ(stage_fetch(&t, "a", 10, 0)->count, 0);
         (void)stage_produce(&t, (struct stage_batch){0});
-        const struct stage_call *c = stage_fetch(&t, "a", 10, 2 * WAIT_MS);
+        const struct stage_call *c = stage_fetch(&t, "a", 10, 3 * WAIT_MS);
 
         CHECK_EQ(c->count, 1);
         CHECK_EQ(c->offsets[0], OLD_RECORDS);
