@@ -2,11 +2,14 @@
  *
  * FLOW     Things that stand twice are refused here; the others are planned in one metadata decision
  *          (broker/controller/alter_config.c), against the newest state there is.
+ * START    A share group's start offset is final, and its partitions' leaders choose it by share.auto.offset.reset. So that setting is
+ *          acknowledged only when every live broker has it.
  * LOGGERS  A log level is not metadata. The node that was asked changes it at once, even without a controller.
  * FAILURE  The metadata log does not take the change: then nothing was changed, and each thing is told so.
  */
 #include "broker/controller/alter_config.h"
 
+#include "broker/controller/broker_catch_up.h"
 #include "broker/controller/dead_letter_topics.h"
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
@@ -47,18 +50,52 @@ static void decide_alterations(struct metadata *m, struct metadata_change *chang
     all->done(all); /* the response for the audit record; it is made again afterwards */
 }
 
-static void alterations_decided(struct metadata_change *change)
+static bool sets_share_start(const struct config_alteration *a)
 {
-    struct config_alterations *all = CONTAINER_OF(change, struct config_alterations, change);
+    for (int32_t i = 0; a->error == KAFKA_NONE && a->type == RESOURCE_GROUP && i < a->count; i++) {
+        if (a->alters[i].operation == ALTER_SET &&
+            group_config_find(a->alters[i].key) == GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET) {
+            return true;
+        }
+    }
+    return false;
+}
 
-    for (int32_t i = 0; change->err != OK && i < all->count; i++) {
+static void brokers_caught_up(void *context, int32_t lagging)
+{
+    struct config_alterations *all = context;
+
+    for (int32_t i = 0; lagging != BROKER_CATCH_UP_NONE && i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
-        if (is_for_metadata(a)) {
-            a->error = metadata_error_of(change->err);
-            a->message = BYTES("The change could not be written to the metadata log.");
+        if (sets_share_start(a)) {
+            a->error = KAFKA_REQUEST_TIMED_OUT;
+            a->message = arena_format(all->rq->arena,
+                                      "The change is stored, but broker %d has not confirmed it. "
+                                      "Repeat the change before you start the group's consumers.",
+                                      lagging);
         }
     }
     all->done(all);
+}
+
+static void alterations_decided(struct metadata_change *change)
+{
+    struct config_alterations *all = CONTAINER_OF(change, struct config_alterations, change);
+    bool awaits_brokers = false;
+
+    for (int32_t i = 0; i < all->count; i++) {
+        struct config_alteration *a = &all->items[i];
+        if (change->err != OK && is_for_metadata(a)) {
+            a->error = metadata_error_of(change->err);
+            a->message = BYTES("The change could not be written to the metadata log.");
+        }
+        awaits_brokers = awaits_brokers || sets_share_start(a);
+    }
+    if (awaits_brokers && !all->validate_only) {
+        broker_catch_up_start(all->rq, brokers_caught_up, all);
+    } else {
+        all->done(all);
+    }
     request_release(all->rq);
 }
 

@@ -1,24 +1,18 @@
 /* broker/queues/share_start.c: share.auto.offset.reset, and resets of the start offset.
  *
- * SYNC     A start that skips records is final, and a client may fetch right after another node has acknowledged a change of the
- *          setting. So the metadata is brought up to date first. Records that arrive meanwhile are not skipped. Without a controller
- *          the group waits, in attempts of SYNC_US, so that the partition is released soon if the group is freed.
- * MEMORY   A search by timestamp cannot be cancelled, so it has its own memory and keeps the partition until it ends.
+ * A search by timestamp cannot be cancelled, so it has its own memory and keeps the partition until it ends.
  */
 #include "broker/queues/share_start.h"
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/calls/metadata_sync.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/remote_search.h"
 #include "broker/queues/share_leader.h"
 
-enum { REMOTE_SEARCH_US = 30 * 1000 * 1000, SYNC_US = 5 * 1000 * 1000 };
+enum { REMOTE_SEARCH_US = 30 * 1000 * 1000 };
 
 struct share_search {
-    struct metadata_sync sync;
-    int64_t latest; /* the high watermark when the sync began */
     struct plog_find find;
     struct list_link link;
     struct partition *partition;
@@ -85,13 +79,6 @@ static enum err search_end(struct share_search *search)
     return e;
 }
 
-static void warn_not_started(const struct share_partition *sp, enum err e)
-{
-    log_warn("cannot find the start offset of a share group; the next fetch tries again",
-             "group=%.*s topic=%.*s partition=%d error=%s", BYTES_ARG(share_partition_group(sp)),
-             BYTES_ARG(sp->partition->topic), sp->partition->key.partition, err_name(e));
-}
-
 static void search_done(struct plog_find *find)
 {
     struct share_search *search = CONTAINER_OF(find, struct share_search, find);
@@ -106,104 +93,54 @@ static void search_done(struct plog_find *find)
     enum err e = search_end(search);
 
     if (e != OK) {
-        warn_not_started(sp, e);
+        log_warn("cannot find the start offset of a share group; the next fetch tries again",
+                 "group=%.*s topic=%.*s partition=%d error=%s",
+                 BYTES_ARG(share_partition_group(sp)), BYTES_ARG(sp->partition->topic),
+                 sp->partition->key.partition, err_name(e));
     }
     share_partition_changed(sp);
-}
-
-static enum err search_new(struct share_partition *sp)
-{
-    struct partition *p = sp->partition;
-    struct share_search *search = mem_zalloc(1, sizeof(*search));
-
-    if (search == NULL) {
-        return fail(ERR_NOMEM, "out of memory for choosing the start offset of a share group");
-    }
-    search->partition = p;
-    search->group = sp;
-    sp->search = search;
-    partition_enter(p);
-    list_add_last(&p->core->share_core->searches, &search->link);
-    return OK;
 }
 
 static enum err search_start(struct share_partition *sp)
 {
     struct partition *p = sp->partition;
+    struct share_search *search = mem_zalloc(1, sizeof(*search));
 
-    TRY(search_new(sp));
-    struct share_search *search = sp->search;
-
+    if (search == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a timestamp lookup");
+    }
     search->find =
         (struct plog_find){.log = p->log,
                            .kind = PLOG_FIND_TIME,
                            .timestamp_ms = MAX(bands_now_ms(p) - sp->settings.reset_duration_ms, 0),
                            .offset_end = partition_high_watermark(p),
                            .done = search_done};
+    search->partition = p;
+    search->group = sp;
+    sp->search = search;
+    partition_enter(p);
+    list_add_last(&p->core->share_core->searches, &search->link);
     bool is_done = partition_is_tiered(p) ? remote_search_start(p, &search->find, REMOTE_SEARCH_US)
                                           : plog_find_start(&search->find);
 
     return is_done ? search_end(search) : OK;
 }
 
-static enum share_reset reset_of(const struct share_partition *sp)
-{
-    const bool was_lost = sp->leader->has_lost_state && sp->state_epoch == 0;
-
-    return was_lost ? SHARE_RESET_EARLIEST : sp->settings.reset;
-}
-
-/* `latest` is the start offset if the setting is "latest". */
-static enum err start_by_setting(struct share_partition *sp, int64_t latest)
-{
-    if (reset_of(sp) == SHARE_RESET_BY_DURATION) {
-        return search_start(sp);
-    }
-    const int64_t earliest = partition_log_start(sp->partition);
-    const int64_t offset = reset_of(sp) == SHARE_RESET_EARLIEST ? earliest : MAX(earliest, latest);
-
-    share_start_at(sp, (struct share_start){offset, offset});
-    return OK;
-}
-
-static void sync_done(struct metadata_sync *sync, enum err e)
-{
-    struct share_search *search = CONTAINER_OF(sync, struct share_search, sync);
-    struct share_partition *sp = search->group;
-
-    if (sp != NULL && e == ERR_AGAIN) {
-        metadata_sync_start(sp->partition->core, sync, SYNC_US);
-        return;
-    }
-    if (sp != NULL && e == OK) {
-        share_start_cancel(sp);
-        share_partition_refresh(sp);
-        if (sp->bands == NULL && partition_log_start(sp->partition) != LOG_START_UNKNOWN &&
-            (e = start_by_setting(sp, search->latest)) != OK) {
-            warn_not_started(sp, e);
-        }
-        share_partition_changed(sp);
-    }
-    search_free(search);
-}
-
 enum err share_start(struct share_partition *sp)
 {
-    struct partition *p = sp->partition;
-
     if (sp->bands != NULL || sp->search != NULL) {
         return OK;
     }
-    const int64_t latest = partition_high_watermark(p);
+    bool was_lost = sp->leader->has_lost_state && sp->state_epoch == 0;
 
-    if (reset_of(sp) == SHARE_RESET_EARLIEST || latest <= partition_log_start(p) ||
-        !metadata_sync_is_needed(p->core)) {
-        return start_by_setting(sp, latest);
+    if (!was_lost && sp->settings.reset == SHARE_RESET_BY_DURATION) {
+        return search_start(sp);
     }
-    TRY(search_new(sp));
-    sp->search->latest = latest;
-    sp->search->sync.done = sync_done;
-    metadata_sync_start(p->core, &sp->search->sync, SYNC_US);
+    int64_t offset = was_lost || sp->settings.reset == SHARE_RESET_EARLIEST
+                         ? partition_log_start(sp->partition)
+                         : partition_high_watermark(sp->partition);
+
+    share_start_at(sp, (struct share_start){offset, offset});
     return OK;
 }
 
@@ -220,7 +157,6 @@ void share_searches_close(struct share_core *sc)
     list_for_each (&sc->searches, link) {
         struct share_search *search = CONTAINER_OF(link, struct share_search, link);
 
-        metadata_sync_cancel(&search->sync);
         if (search->partition != NULL) {
             partition_leave(search->partition);
             search->partition = NULL;

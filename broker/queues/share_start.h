@@ -13,7 +13,7 @@ struct share_start share_start_after(struct share_partition *old, int64_t offset
                                      enum queue_reset reset);
 /* Sets the start offset. No record is delivered until that change is committed. */
 void share_start_at(struct share_partition *sp, struct share_start start);
-/* Chooses the start offset by share.auto.offset.reset. Unless it is "earliest", the choice may finish later, and then wakes
+/* Chooses the start offset by share.auto.offset.reset. With by_duration, the search for the offset may finish later, and then wakes
  * the waiting fetches. Does nothing if the group has a start offset or is searching for one. A group whose state may have been
  * lost starts at the log start, which must be known. Returns the errors of plog_find_start(). */
 enum err share_start(struct share_partition *sp);
