@@ -248,9 +248,11 @@ TEST(queue_limits_retention_without_groups_needs_no_reserve_on_a_majority)
     check_retention_without_reserve(&(struct trio){.count = 3, .arena = arena}, 6);
 }
 
+/* Another core may free its own reserve first. The disks are then no longer full, and retention waits for its next regular check. */
 TEST(queue_limits_retention_without_groups_needs_no_reserve_on_any_node)
 {
-    check_retention_without_reserve(&(struct trio){.count = 3, .arena = arena}, 7);
+    check_retention_without_reserve(&(struct trio){.count = 3, .arena = arena, .settings = OFTEN},
+                                    7);
 }
 
 /* A node that is cut off cannot confirm that the cluster has no share group. */
