@@ -149,8 +149,8 @@ static bool is_pending(struct cli *c, const struct configs_target *t,
     return pending;
 }
 
-static void await(struct cli *c, const struct configs_target *t,
-                  const struct incremental_alter_configs_request_configs *changes)
+void configs_await(struct cli *c, const struct configs_target *t,
+                   const struct incremental_alter_configs_request_configs *changes)
 {
     struct client_retry retry = {0};
     struct metadata_response m;
@@ -225,7 +225,7 @@ static int alter(struct cli *c, const struct configs_target *t,
     CLI_TRY(
         cli_check_kafka(c, what, rs.responses.at[0].error_code, rs.responses.at[0].error_message));
     if (!validate_only) {
-        await(c, t, &changes);
+        configs_await(c, t, &changes);
     }
     return CLI_OK;
 }

@@ -60,6 +60,9 @@ bool configs_is_refused(struct cli *c, const struct configs_target *t, struct by
 /* Sets one value and prints nothing. Returns the broker's error, or NETWORK_EXCEPTION without a response. */
 enum kafka_error configs_try_set(struct cli *c, const struct configs_target *t, struct bytes name,
                                  struct bytes value);
+/* Waits briefly until the brokers report these values. Prints nothing. */
+void configs_await(struct cli *c, const struct configs_target *t,
+                   const struct incremental_alter_configs_request_configs *changes);
 /* Applies all changes or none; with --dry-run only validates them. Then waits briefly until the brokers report the new
  * values, so that the next command sees them. */
 int configs_alter(struct cli *c, const struct configs_target *t,

@@ -207,6 +207,7 @@ int share_group_prefer_start(struct cli *c, struct bytes group,
     struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
     struct incremental_alter_configs_request_config change = {.name = SHARE_OFFSET_RESET,
                                                               .value = BYTES("earliest")};
+    const struct incremental_alter_configs_request_configs changes = {&change, 1};
     struct describe_share_group_offsets_response_topics known;
     struct describe_configs_response_config reset;
 
@@ -217,13 +218,21 @@ int share_group_prefer_start(struct cli *c, struct bytes group,
     CLI_TRY(share_group_check_name(c, group));
     bool readable = configs_find(c, &target, SHARE_OFFSET_RESET, &reset) == OK;
     if (readable && reset.config_source == CONFIGS_FROM_GROUP) {
+        change.value = reset.value; /* another worker may have set it just now */
+        configs_await(c, &target, &changes);
         return CLI_OK;
     }
-    if (readable && known.len == 0 &&
-        configs_alter(c, &target, (struct incremental_alter_configs_request_configs){&change, 1}) ==
-            CLI_OK) {
-        cli_note(c, "%.*s is a new share group; it starts at the oldest record", BYTES_ARG(group));
-        return CLI_OK;
+    if (readable && known.len == 0) {
+        const int status = configs_alter(c, &target, changes);
+
+        if (status == CLI_OK) {
+            cli_note(c, "%.*s is a new share group; it starts at the oldest record",
+                     BYTES_ARG(group));
+        }
+        /* After any error but a denial the setting may be stored, so it is unknown where the group would start. */
+        if (status != CLI_DENIED) {
+            return status;
+        }
     }
     cli_note(
         c,

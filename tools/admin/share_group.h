@@ -43,7 +43,7 @@ void share_group_warn_inherited(struct cli *c, struct bytes group,
 
 /* By default a new group starts after the last record, which surprises a user who has just produced jobs. So if the group has neither
  * offsets nor its own share.auto.offset.reset, this function sets share.auto.offset.reset=earliest. It explains on standard error
- * where the group will start. */
+ * where the group will start. It fails if that change fails, unless the user is not allowed to make it. */
 int share_group_prefer_start(struct cli *c, struct bytes group,
                              const struct metadata_response_topic *topic);
 

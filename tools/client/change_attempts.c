@@ -15,6 +15,11 @@
 #include "schema/create_topics.h"
 #include "schema/errors.h"
 #include "schema/expire_delegation_token.h"
+#include "schema/incremental_alter_configs.h"
+
+enum {
+    BROKERS_CONFIRM_MS = 20000
+}; /* the longest that a broker waits for the controller's response */
 
 /* A struct of a response that has an error code. The pointers point into it, and are NULL if it lacks the field. */
 struct result {
@@ -70,6 +75,24 @@ bool change_is_validate_only(const struct change_attempts *a)
     ptrdiff_t offset = offset_of(a->api->request->body, "validateOnly");
 
     return offset >= 0 && *(const bool *)((const uint8_t *)a->request + offset);
+}
+
+int32_t change_wait_ms(const struct change_attempts *a)
+{
+    if (a->api->key != API_INCREMENTAL_ALTER_CONFIGS || change_is_validate_only(a)) {
+        return 0;
+    }
+    const struct incremental_alter_configs_request *rq = a->request;
+
+    for (int32_t i = 0; i < rq->resources.len; i++) {
+        for (int32_t k = 0; k < rq->resources.at[i].configs.len; k++) {
+            if (bytes_equal(rq->resources.at[i].configs.at[k].name,
+                            BYTES("share.auto.offset.reset"))) {
+                return BROKERS_CONFIRM_MS;
+            }
+        }
+    }
+    return 0;
 }
 
 /* Counts the results in out->len, and stores them unless out->at is NULL. */

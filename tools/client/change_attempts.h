@@ -25,6 +25,8 @@ struct change_attempts {
 /* Whether requests of this API change the cluster's metadata through the controller. */
 bool change_is_for_controller(int16_t api);
 bool change_is_validate_only(const struct change_attempts *a);
+/* How long the controller may hold this request while it waits for other brokers. 0 for most requests. */
+int32_t change_wait_ms(const struct change_attempts *a);
 
 /* Return the topics to load into `then` and `now`. Most requests need none. */
 struct string_array change_topics_before(const struct change_attempts *a);

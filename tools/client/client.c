@@ -101,6 +101,7 @@ static enum err send_change(struct client *c, struct client_call *call, struct a
     bool is_change = !call->changes_nothing && !change_is_validate_only(&a);
     enum err e;
 
+    call->wait_ms = MAX(call->wait_ms, change_wait_ms(&a));
     load_topics(c, arena, change_topics_before(&a), &a.then);
     do {
         call->version = -1; /* set again just before the request is sent */
