@@ -80,14 +80,19 @@ static bool may_vote(const struct core *c, int32_t node)
     return b == NULL || !b->never_controls;
 }
 
+static bool is_registered(const struct image *image, int32_t node)
+{
+    const struct image_broker *b = image_broker_find(image, node);
+
+    return b != NULL && b->epoch >= 0;
+}
+
 /* True if the node is down and has been unregistered. At feature level 0, a configured voter may simply not have registered yet.
  * From level 1, all initial members have registered once, so a missing registration means removal. */
 static bool is_gone(const struct core *c, int32_t node)
 {
-    const struct image_broker *b = image_broker_find(c->image, node);
-
     return (!is_named(c->node, node) || image_allows(c->image, FEATURE_LEVEL_1)) &&
-           !is_up(c, node) && (b == NULL || b->epoch < 0);
+           !is_up(c, node) && !is_registered(c->image, node);
 }
 
 /* ---- choosing members ---- */
@@ -491,8 +496,26 @@ void members_peer_changed(struct core *c)
     update_members(c);
 }
 
+/* Drops the join requests of nodes that have just been unregistered, because a granted request would keep its node a member.
+ * A node that is still joining repeats its request. */
+static void drop_requests_of_removed(struct metadata *m, const struct image *old)
+{
+    int kept = 0;
+
+    for (int i = 0; i < m->join_request_count; i++) {
+        const int32_t node = replica_node(m->join_requests[i].id);
+
+        if (!is_registered(old, node) || is_registered(m->core->image, node)) {
+            m->join_requests[kept++] = m->join_requests[i];
+        }
+    }
+    m->join_request_count = kept;
+}
+
 void members_image_changed(struct core *c, const struct image *old)
 {
-    (void)old;
+    if (c->index == 0 && c->metadata != NULL && old != NULL) {
+        drop_requests_of_removed(c->metadata, old);
+    }
     update_members(c);
 }

@@ -2,6 +2,7 @@
  *
  * CHECKED  `weir cluster replace` finishes although it is killed at random requests. Afterwards any node may stop, and a node with the
  *          old list and an empty disk finds the substitute when that is the controller. Two voters are never called healthy.
+ *          A removed node does not remain an observer.
  */
 #include "tests/sim/copies_stage.h"
 
@@ -102,6 +103,28 @@ SCENARIO(two_voters_are_reported_until_a_broker_gets_the_controller_role, SIM_FE
     expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
     (void)site_await_health(&s.home, "only two voters");
     restart_with_roles(&s.home, "broker,controller");
+    copies_check_records(&s.home, NULL);
+    copies_end(&s);
+    log_level_set(level);
+}
+
+/* The controller that granted the node's join request is the one that unregisters it. */
+SCENARIO(a_node_that_joined_and_was_removed_leaves_the_quorum, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    copies_write(&s);
+    site_wipe(&s.home, SUBSTITUTE);
+    site_start(&s.home, SUBSTITUTE);
+    (void)site_await_health(&s.home, NULL);
+    site_crash(&s.home, SUBSTITUTE);
+    expect(&s, "cluster replace 3 --yes", CLI_OK, "node 3 unregistered");
+    expect(&s, "cluster replace 3 --yes", CLI_OK, "nothing to replace");
+    site_start(&s.home, SUBSTITUTE);
+    (void)site_await_health(&s.home, NULL);
     copies_check_records(&s.home, NULL);
     copies_end(&s);
     log_level_set(level);
