@@ -60,7 +60,7 @@ void cluster_stage_down(struct cluster_stage *s, int broker)
     s->moves[broker]->stage = NULL; /* abandon the pending request */
 }
 
-bool cluster_stage_up(struct cluster_stage *s, int broker)
+static enum err start_broker(struct cluster_stage *s, int broker)
 {
     struct cluster_broker *b = &s->brokers[broker];
     char data_dir[16];
@@ -86,9 +86,23 @@ bool cluster_stage_up(struct cluster_stage *s, int broker)
     sim_note(s->run->sim, "broker %d starts with %d cores", broker, options.core_count);
     SCENARIO_CHECK(node_new(&options, &b->node) == OK, "node_new: %s", err_crumb());
     promises_follow(s->promises, b->node);
-    enum err e = node_start(b->node);
-    SCENARIO_CHECK(e == OK || sim_node_crashed(b->machine), "broker %d does not start: %s: %s",
-                   broker, err_name(e), err_crumb());
+    return node_start(b->node);
+}
+
+bool cluster_stage_up(struct cluster_stage *s, int broker)
+{
+    struct sim_node *machine = s->brokers[broker].machine;
+    enum err e = start_broker(s, broker);
+
+    if (e == ERR_NOSPACE && s->free_space != NULL && !sim_node_crashed(machine)) {
+        sim_node_kill(machine);
+        cluster_stage_down(s, broker);
+        s->free_space(s, broker);
+        (void)sim_node_restart(machine);
+        e = start_broker(s, broker);
+    }
+    SCENARIO_CHECK(e == OK || sim_node_crashed(machine), "broker %d does not start: %s: %s", broker,
+                   err_name(e), err_crumb());
     return e == OK;
 }
 

@@ -37,6 +37,9 @@ struct cluster_stage {
     struct bucket *bucket;       /* the object store, which the teardown frees; may be NULL */
     /* Called before each startup of a broker, to change its settings or its files; may be NULL. */
     void (*starting)(struct cluster_stage *s, int broker);
+    /* Called when a broker exits at startup because its disk is full. It frees space, and the broker is started once more.
+     * If NULL, such an exit fails the scenario. */
+    void (*free_space)(struct cluster_stage *s, int broker);
 
     bool at_rest; /* reassignments have stopped */
 

@@ -22,6 +22,13 @@ static void starting(struct cluster_stage *s, int broker)
     WORLD_CALL(w, starting, broker);
 }
 
+static void free_space(struct cluster_stage *s, int broker)
+{
+    struct world *w = CONTAINER_OF(s, struct world, cluster);
+
+    WORLD_CALL(w, free_space, broker);
+}
+
 static void watch(void *context)
 {
     struct world *w = context;
@@ -46,7 +53,8 @@ static void begin(struct world *w)
                                         .replicas = w->replicas,
                                         .settings = w->settings,
                                         .user = world_user(w, WORLD_ADMIN),
-                                        .starting = starting};
+                                        .starting = starting,
+                                        .free_space = free_space};
     WORLD_CALL(w, draw);
     w->admin = script_client_begin(&w->cluster);
     script_client_arena_set(w->admin, &w->scratch);

@@ -2,6 +2,7 @@
  *
  * CHECKED  Health reports the disk. Once there is space again, the cluster converges without a restart. The exception is a
  *          file system that refuses the fsync instead of the write, because a failed fsync is never retried.
+ *          A broker that has no room to recover its metadata log exits, and must start once there is space.
  */
 #include "tests/sim/everything/world.h"
 
@@ -41,6 +42,11 @@ static void act(struct world *w, void *state)
     }
 }
 
+static void free_space(struct world *w, void *state, int broker)
+{
+    limit(w, state, broker, 0);
+}
+
 static void problems(struct world *w, void *state)
 {
     const struct full_disks *f = state;
@@ -65,5 +71,8 @@ static void calm(struct world *w, void *state)
     }
 }
 
-const struct part full_disks_part = {
-    .state_bytes = sizeof(struct full_disks), .act = act, .problems = problems, .calm = calm};
+const struct part full_disks_part = {.state_bytes = sizeof(struct full_disks),
+                                     .free_space = free_space,
+                                     .act = act,
+                                     .problems = problems,
+                                     .calm = calm};

@@ -34,6 +34,8 @@ struct part {
     void (*draw)(struct world *w, void *state);
     /* Called before each startup of a broker, the first one included. It may change that broker's settings and files. */
     void (*starting)(struct world *w, void *state, int broker);
+    /* Called when a broker has exited at startup because its disk is full. Frees the space that the part has taken. */
+    void (*free_space)(struct world *w, void *state, int broker);
     /* Creates the part's topics, groups and users. */
     void (*set_up)(struct world *w, void *state);
     /* Starts the part's clients. */
