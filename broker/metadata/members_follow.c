@@ -6,6 +6,7 @@
  *          node's old replica only if that has been silent since the request: two processes may share a node id by mistake.
  * LOST     A node repeats its join request only until it has registered. Its membership can still be lost if the controller fails
  *          over at that moment. So a registered node without a replica is given one, with the id from its registration.
+ * EXPIRY   A granted request keeps its node a member. So it expires if the node is down, is not registered and has stopped asking.
  * VOTERS   A voter that is down is demoted only if a live node replaces it: two live voters of three are better than two of two.
  *          A broker-only node is not a voter, unless it is the first node and created the log.
  * DRAINED  A drained node is about to stop. If the quorum would not survive that, its vote moves to another node first.
@@ -25,6 +26,7 @@ enum {
     VOTERS = 3,
     FIRST_PRIORITY = 1,
     SILENT_MS = 3000,
+    REQUEST_EXPIRY_US = 10 * 1000 * 1000,             /* a joining node asks about once a second */
     RENEWED_MAX = REPLICA_COUNT_MAX - NODE_COUNT_MAX, /* replicas replaced in one change */
 };
 
@@ -80,19 +82,14 @@ static bool may_vote(const struct core *c, int32_t node)
     return b == NULL || !b->never_controls;
 }
 
-static bool is_registered(const struct image *image, int32_t node)
-{
-    const struct image_broker *b = image_broker_find(image, node);
-
-    return b != NULL && b->epoch >= 0;
-}
-
 /* True if the node is down and has been unregistered. At feature level 0, a configured voter may simply not have registered yet.
  * From level 1, all initial members have registered once, so a missing registration means removal. */
 static bool is_gone(const struct core *c, int32_t node)
 {
+    const struct image_broker *b = image_broker_find(c->image, node);
+
     return (!is_named(c->node, node) || image_allows(c->image, FEATURE_LEVEL_1)) &&
-           !is_up(c, node) && !is_registered(c->image, node);
+           !is_up(c, node) && (b == NULL || b->epoch < 0);
 }
 
 /* ---- choosing members ---- */
@@ -348,6 +345,38 @@ static void relieve_drained(const struct core *c, struct wanted *w)
 
 /* ---- triggers ---- */
 
+static void update_members(struct core *c);
+
+static void expiry_fired(struct timer *t)
+{
+    update_members(CONTAINER_OF(t, struct metadata, join_expiry)->core);
+}
+
+/* Drops the expired join requests, and sets the timer for the next one; see EXPIRY above. */
+static void expire_requests(struct metadata *m)
+{
+    struct core *c = m->core;
+    uint64_t next_us = UINT64_MAX;
+    int kept = 0;
+
+    for (int i = 0; i < m->join_request_count; i++) {
+        const struct metadata_join_request *a = &m->join_requests[i];
+        const uint64_t due_us =
+            is_gone(c, replica_node(a->id)) ? a->asked_us + REQUEST_EXPIRY_US : UINT64_MAX;
+
+        if (due_us > c->now_us) {
+            next_us = MIN(next_us, due_us);
+            m->join_requests[kept++] = *a;
+        }
+    }
+    m->join_request_count = kept;
+    timer_wheel_cancel(&c->timers, &m->join_expiry);
+    if (next_us != UINT64_MAX) {
+        m->join_expiry.fire = expiry_fired;
+        core_timer(c, &m->join_expiry, next_us - c->now_us);
+    }
+}
+
 static void update_members(struct core *c)
 {
     struct metadata *m = c->metadata;
@@ -360,6 +389,7 @@ static void update_members(struct core *c)
         m->join_request_count = 0; /* not the controller; pending requests would go stale */
         return;
     }
+    expire_requests(m);
     list_members(m, &w);
     m->has_waiting_members = w.is_partial;
     if (has_list(c->node)) {
@@ -442,6 +472,11 @@ void members_request_join(struct core *core_0, uint64_t id)
     if (m == NULL || !m->replica.role.serving || replica_node(id) == core_0->node->broker_id) {
         return;
     }
+    for (int i = 0; i < m->join_request_count; i++) {
+        if (m->join_requests[i].id == id) {
+            m->join_requests[i].asked_us = core_0->now_us;
+        }
+    }
     if (is_member(m, id)) {
         bool has_other;
 
@@ -461,8 +496,8 @@ void members_request_join(struct core *core_0, uint64_t id)
         at--;
     }
     if (at == m->join_request_count || m->join_requests[at].id != id) {
-        m->join_requests[at] =
-            (struct metadata_join_request){.id = id, .since_ms = core_0->wall_ms};
+        m->join_requests[at] = (struct metadata_join_request){
+            .id = id, .since_ms = core_0->wall_ms, .asked_us = core_0->now_us};
         m->join_request_count = MAX(m->join_request_count, at + 1);
     }
     grant_if_silent(m, &m->join_requests[at]);
@@ -496,26 +531,8 @@ void members_peer_changed(struct core *c)
     update_members(c);
 }
 
-/* Drops the join requests of nodes that have just been unregistered, because a granted request would keep its node a member.
- * A node that is still joining repeats its request. */
-static void drop_requests_of_removed(struct metadata *m, const struct image *old)
-{
-    int kept = 0;
-
-    for (int i = 0; i < m->join_request_count; i++) {
-        const int32_t node = replica_node(m->join_requests[i].id);
-
-        if (!is_registered(old, node) || is_registered(m->core->image, node)) {
-            m->join_requests[kept++] = m->join_requests[i];
-        }
-    }
-    m->join_request_count = kept;
-}
-
 void members_image_changed(struct core *c, const struct image *old)
 {
-    if (c->index == 0 && c->metadata != NULL && old != NULL) {
-        drop_requests_of_removed(c->metadata, old);
-    }
+    (void)old;
     update_members(c);
 }

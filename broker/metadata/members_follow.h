@@ -15,7 +15,8 @@
 #include "broker/core/core.h"
 
 /* Requests membership for a running node's replica (`id` is its metadata_replica_id()). The node must repeat the request until it
- * receives the log, because a change of controller discards pending requests. */
+ * receives the log, because a change of controller discards pending requests. If the node dies before it registers, the request
+ * expires and its replica is removed. */
 void members_request_join(struct core *core_0, uint64_t id);
 
 /* Call when the metadata log or its membership has changed. Starts the replica replacements that the previous change had no room for. */

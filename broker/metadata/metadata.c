@@ -607,6 +607,7 @@ void metadata_close(struct core *c)
     metadata_fetch_close(m);
     metadata_follow_stop(m);
     metadata_level_close(m);
+    timer_wheel_cancel(&c->timers, &m->join_expiry);
     image_unref(m->publishing);
     image_unref(m->published);
     image_unref(m->draft);

@@ -26,6 +26,7 @@ enum { METADATA_JOIN_REQUESTS_MAX = 8 };
 struct metadata_join_request {
     uint64_t id; /* the node's replica id */
     int64_t since_ms;
+    uint64_t asked_us; /* when the node last sent the request */
     bool granted;
 };
 
@@ -33,6 +34,7 @@ struct metadata {
     struct core *core;
     struct metadata_join_request join_requests[METADATA_JOIN_REQUESTS_MAX];
     int join_request_count;
+    struct timer join_expiry; /* fires when the next join request expires */
     bool has_waiting_members; /* a granted request did not fit into the current change */
     struct replica replica;   /* the local replica of the metadata log */
     struct metadata_snapshots *snapshots;

@@ -2,16 +2,18 @@
  *
  * CHECKED  `weir cluster replace` finishes although it is killed at random requests. Afterwards any node may stop, and a node with the
  *          old list and an empty disk finds the substitute when that is the controller. Two voters are never called healthy.
- *          A removed node does not remain an observer.
+ *          A node that is removed, or dies before it registers, does not remain an observer.
  */
 #include "tests/sim/copies_stage.h"
 
 #include "base/log.h"
 #include "broker/config/config.h"
+#include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
+#include "broker/replica/replica_id.h"
 #include "tools/cli/cli.h"
 
-enum { LOST = 2, SUBSTITUTE = 3, KILLS = 3, REQUESTS = 60, ATTEMPTS_MAX = 20 };
+enum { LOST = 2, SUBSTITUTE = 3, KILLS = 3, REQUESTS = 60, ATTEMPTS_MAX = 20, STRANGER = 9 };
 
 static struct command_result weir(struct copies_stage *s, const char *line, uint32_t dies_at)
 {
@@ -126,6 +128,28 @@ SCENARIO(a_node_that_joined_and_was_removed_leaves_the_quorum, SIM_FEW_SEEDS)
     site_start(&s.home, SUBSTITUTE);
     (void)site_await_health(&s.home, NULL);
     copies_check_records(&s.home, NULL);
+    copies_end(&s);
+    log_level_set(level);
+}
+
+SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    for (int i = 0; i < SUBSTITUTE; i++) { /* only the controller accepts the request */
+        struct core *zero = node_core(s.home.at[i].node, 0);
+
+        (void)core_act_as(zero);
+        zero->now_us = env_now_us(zero->env);
+        members_request_join(zero, replica_id_make(STRANGER, 1));
+        (void)core_act_as(NULL);
+        env_wake(zero->env, zero->poller);
+    }
+    expect(&s, "cluster replace 9 --yes", CLI_REFUSED, "is not registered");
+    expect(&s, "cluster replace 9 --yes", CLI_OK, "nothing to replace");
     copies_end(&s);
     log_level_set(level);
 }
