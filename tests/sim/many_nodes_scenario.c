@@ -189,13 +189,16 @@ static void make_a_topic(struct world *w)
 {
     struct core *c = node_core(w->places[w->count - 1].node, 0);
 
-    (void)core_act_as(c);
-    c->now_us = env_now_us(c->env);
-    topic_auto_create(c, TOPIC);
-    (void)core_act_as(NULL);
-    env_wake(c->env, c->poller);
-    SCENARIO_CHECK(sim_run_until(w->run->sim, all_know_the_topic, w, CALM_US),
-                   "not all nodes know the topic");
+    /* A request can fail while the controller changes, so a client repeats it. */
+    for (int i = 0; !all_know_the_topic(w); i++) {
+        SCENARIO_CHECK(i < CALM_US / TROUBLE_US, "not all nodes know the topic");
+        (void)core_act_as(c);
+        c->now_us = env_now_us(c->env);
+        topic_auto_create(c, TOPIC);
+        (void)core_act_as(NULL);
+        env_wake(c->env, c->poller);
+        (void)sim_run_until(w->run->sim, all_know_the_topic, w, TROUBLE_US);
+    }
     const struct image_topic *topic = topic_at(w, 0);
     for (int32_t i = 0; i < topic->partition_count; i++) {
         for (int32_t j = 0; j < topic->partitions[i].replica_count; j++) {
