@@ -22,6 +22,14 @@ enum { SAVE_WAIT_US = 20 * US_PER_MS };
 
 /* ---- choosing the source of the next offsets ---- */
 
+/* Gives an empty response the limits of its fetch, which also undoes isolate(). */
+static void reset_limits(struct walk *w)
+{
+    w->isolated_count = 0;
+    w->is_strict = w->part->call->record_limit || share_decision_uses_keys(w->sp);
+    w->room = MIN(w->part->attempt.records_max, share_free_locks(w->sp));
+}
+
 /* A record that has failed several times may be crashing its consumers. As in Kafka, such records are delivered separately from
  * others. The number per response halves with each attempt, and in the last attempt each record is delivered alone. Returns false if
  * the span must wait for another response. A receive gets as many records as it asks for. */
@@ -34,9 +42,11 @@ static bool isolate(struct walk *w, const struct share_span *span)
         (span != NULL && span_is_exhausted(w->state, span))) {
         return true;
     }
-    if (w->part->attempt.record_count > 0 || span == NULL) {
+    if (w->part->attempt.record_count > 0) {
         return count == w->isolated_count;
     }
+    ASSERT(span != NULL && count >= threshold);
+
     int64_t size = span->first_size > 0 ? span->first_size : span_size(span);
     int64_t portion = count >= limit - 1 ? 1 : size >> MIN(count - threshold + 1, 32);
 
@@ -162,6 +172,9 @@ static enum err step(struct walk *w)
     if (is_new) {
         take(w, w->offset - w->run.offset);
     }
+    if (w->isolated_count > 0 && w->part->attempt.record_count == 0) {
+        reset_limits(w); /* the isolated records have expired or are gone */
+    }
     return e;
 }
 
@@ -277,10 +290,9 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
         .needs_decisions = share_decision_is_needed(sp),
         .takes_turns = takes_turns(sp, call),
         .is_fair = sp->settings.fairness != SHARE_FAIR_NONE && !call->retries_first &&
-                   (!call->receive.is_wanted || call->receive.is_fair),
-        .is_strict = call->record_limit || share_decision_uses_keys(sp),
-        .room = MIN(part->attempt.records_max, share_free_locks(sp))};
+                   (!call->receive.is_wanted || call->receive.is_fair)};
 
+    reset_limits(&w);
     sp->fetched_us = c->now_us;
     if (call->receive.is_wanted) {
         plan_receive(&w, &call->receive);

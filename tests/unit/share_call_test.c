@@ -133,6 +133,41 @@ TEST(share_records_that_keep_failing_are_delivered_in_smaller_portions)
     trio_free(&t);
 }
 
+/* A record that would have been delivered alone turns out to have expired. It must not restrict the rest of the response. */
+TEST(share_responses_are_not_limited_by_a_failing_record_that_expired)
+{
+    enum { TTL_MS = 20000, OTHERS = 4 };
+
+    for (int are_retries = 0; are_retries < 2; are_retries++) {
+        struct trio t = {.count = 1, .arena = arena};
+
+        stage_start(&t, NULL,
+                    PAIRS("share.delivery.count.limit", "8", "weir.share.ttl.ms", "20000"));
+        stage_produce(&t, (struct stage_batch){.age_ms = TTL_MS / 2});
+        for (int i = 0; i < 4; i++) {
+            stage_settle(&t, stage_fetch(&t, "a", 1, 5000), SHARE_ACK_RELEASE);
+        }
+        const struct stage_call *failing = stage_fetch(&t, "a", 1, 5000);
+
+        stage_produce(&t, (struct stage_batch){.count = OTHERS});
+        const struct stage_call *others = are_retries ? stage_fetch(&t, "b", 9, 5000) : NULL;
+
+        stage_run_ms(&t, TTL_MS / 2);
+        if (others != NULL) {
+            stage_settle(&t, others, SHARE_ACK_RELEASE);
+        }
+        struct stage_call *c = stage_call(&t, "a", 9); /* releases and fetches before any sweep */
+
+        c->type = SHARE_ACK_RELEASE;
+        c->ack = (struct share_ack){failing->offsets[0], failing->offsets[0], &c->type, 1};
+        c->part.request.acks = &c->ack;
+        c->part.request.ack_count = 1;
+        c->call.retries_first = true;
+        CHECK_ACQUIRED(stage_do(&t, c), 1, 2, 3, 4);
+        trio_free(&t);
+    }
+}
+
 TEST(share_fetches_wait_in_line_and_end_with_the_topic)
 {
     struct trio t = {.count = 1, .arena = arena};
