@@ -9,6 +9,7 @@
 #include "broker/calls/metadata_sync.h"
 #include "broker/controller/loggers.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/core/collect.h"
 #include "broker/image/config_digest.h"
 #include "broker/image/describe_config.h"
 #include "broker/image/queue_defaults.h"
@@ -287,18 +288,39 @@ static void describe_subscription(const struct description *d)
 
 enum { CATCH_UP_MS_MAX = 5000 };
 
+/* Waits until this core has the controller's metadata, and then until the node's other cores have it too. */
 struct catch_up {
     struct metadata_sync sync;
+    struct core_collect cores;
+    int64_t version;
     struct request *rq;
 };
 
+/* Core 0 sends an image to all cores at once, so one that lacks it has it in its mailbox. */
+static bool core_is_behind(struct core *on, struct core_collect *cores)
+{
+    return image_version(on->image) < CONTAINER_OF(cores, struct catch_up, cores)->version;
+}
+
+static void cores_caught_up(struct core_collect *cores)
+{
+    request_release(CONTAINER_OF(cores, struct catch_up, cores)->rq);
+}
+
 static void caught_up(struct metadata_sync *sync, enum err e)
 {
-    struct request *rq = CONTAINER_OF(sync, struct catch_up, sync)->rq;
+    struct catch_up *wait = CONTAINER_OF(sync, struct catch_up, sync);
+    struct request *rq = wait->rq;
     struct describe_configs_response *out = rq->out;
 
-    out->weir_is_behind = e != OK;
-    request_release(rq);
+    if (e != OK) {
+        out->weir_is_behind = true;
+        request_release(rq);
+        return;
+    }
+    wait->version = image_version(rq->core->image);
+    wait->cores = (struct core_collect){.visit = core_is_behind, .done = cores_caught_up};
+    core_collect_start(rq->core, &wait->cores);
 }
 
 static void cancel_catch_up(struct request *rq)

@@ -484,6 +484,11 @@ void sim_node_pause(struct sim_node *n, uint64_t us)
     say(n, "paused");
 }
 
+void sim_thread_pause(struct env_poller *polled, uint64_t us)
+{
+    polled->thread->paused_until_us = polled->process->node->sim->sched.now_us + us;
+}
+
 static void wakes(void *context)
 {
     sim_net_acks_release(context);

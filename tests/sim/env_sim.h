@@ -106,6 +106,8 @@ void sim_node_on_down(struct sim_node *n, void (*fn)(void *), void *context);
 
 /* The process is stopped (SIGSTOP) for so long; the network goes on. */
 void sim_node_pause(struct sim_node *n, uint64_t us);
+/* The thread that last polled `polled` gets no CPU for so long. The other threads of its process keep running. */
+void sim_thread_pause(struct env_poller *polled, uint64_t us);
 /* The machine sleeps for so long (a laptop's lid, a paused virtual machine): nothing runs, its network is silent,
  * and its monotonic clock stands still, as CLOCK_MONOTONIC does, while the wall clock runs on. One that sleeps
  * already sleeps on. */

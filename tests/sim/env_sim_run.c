@@ -51,10 +51,11 @@ static void thread_step(void *context)
     struct env_thread *t = context;
     struct sim_process *p = t->process;
     struct sim *s = p->node->sim;
+    const uint64_t paused_until_us = MAX(p->node->paused_until_us, t->paused_until_us);
 
     t->event = NULL;
-    if (p->node->paused_until_us > s->sched.now_us) {
-        thread_plan(t, p->node->paused_until_us, false);
+    if (paused_until_us > s->sched.now_us) {
+        thread_plan(t, paused_until_us, false);
         return;
     }
     t->polled = false;

@@ -4,13 +4,17 @@
 
 #define RESET "share.auto.offset.reset"
 
-enum { CONTROLLER = 0, OLD_RECORDS = 5, LAG_MS = 400, WAIT_MS = 3000 };
+enum { CONTROLLER = 0, CORES = 3, OLD_RECORDS = 5, LAG_MS = 400, WAIT_MS = 3000 };
 enum { LONG_LAG_MS = 5500 }; /* several attempts to catch up, but less than a broker's session */
 
 /* The partition has OLD_RECORDS and a leader that is not the controller. The group has the default, "latest", and has never fetched. */
 static void start(struct trio *t, struct arena *arena, const char *const *settings)
 {
-    *t = (struct trio){.count = TRIO_NODES, .voter_count = 1, .settings = settings, .arena = arena};
+    *t = (struct trio){.count = TRIO_NODES,
+                       .cores = CORES,
+                       .voter_count = 1,
+                       .settings = settings,
+                       .arena = arena};
     trio_start(t);
     stage_create(t, BYTES("first"), NULL); /* the controller leads this topic */
     stage_create(t, JOBS, NULL);
@@ -94,6 +98,27 @@ TEST(the_setting_times_out_until_a_live_broker_has_it)
     stage_run_ms(&t, BROKER_CATCH_UP_US / US_PER_MS);
     stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS(RESET, "earliest"));
     trio_free(&t);
+}
+
+/* The core that leads the partition need not be the one that answers the controller. */
+TEST(the_setting_waits_for_every_core_of_a_broker)
+{
+    for (int slow = 0; slow < CORES; slow++) {
+        struct incremental_alter_configs_response out;
+        struct trio t;
+
+        start(&t, arena, NULL);
+        const struct core *core = node_core(t.at[stage_leader(&t)].node, slow);
+
+        sim_thread_pause(core->poller, (uint64_t)LAG_MS * US_PER_MS);
+        struct trio_call *c = set_earliest(&t, &out);
+
+        CHECK(sim_run_until(t.sim, trio_is_true, &c->ended, CONTROLLER_CALL_US));
+        CHECK_OK(c->err);
+        CHECK_EQ(out.responses.at[0].error_code, KAFKA_NONE);
+        CHECK_EQ(image_version(core->image), image_version(trio_image(&t, CONTROLLER)));
+        trio_free(&t);
+    }
 }
 
 TEST(the_controller_can_stop_while_the_setting_waits_for_a_broker)
