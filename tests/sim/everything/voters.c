@@ -1,10 +1,11 @@
 /* tests/sim/everything/voters.c: votes of the metadata quorum pass to a node that the list of voters lacks, and back.
  *
  * During the faults, a listed voter is cordoned and uncordoned. After them, while the clients still run, that voter loses its disk, and
- * `weir cluster replace` is killed and repeated until it succeeds. Then the node joins again.
+ * `weir cluster replace` is killed and repeated until it succeeds. Then the node joins again. Its first attempt is killed
+ * as soon as the controller has admitted it, which is usually before it has registered.
  *
- * CHECKED  The quorum never shrinks. The replaced node has no vote, replica or registration. In the end, the listed nodes vote,
- *          except for a cordoned one.
+ * CHECKED  The quorum never shrinks. The replaced node has no vote, replica or registration, and is not a member of the quorum.
+ *          In the end, the listed nodes vote, except for a cordoned one.
  */
 #include "broker/core/node.h"
 #include "broker/image/broker_loads.h"
@@ -14,6 +15,7 @@
 #include "tests/sim/everything/replicas.h"
 
 enum { CORDON_PERCENT = 12, KILLS = 2, REQUESTS_MAX = 250, TRIES_MAX = 60 };
+enum { JOIN_PATIENCE_US = 60 * SECOND_US };
 
 struct replacement {
     struct command how;
@@ -39,25 +41,37 @@ static void set_up(struct world *w, void *state)
                          .user = world_user(w, WORLD_ADMIN)};
 }
 
-/* Returns a bit for each voter. Returns 0 if there is no controller, or if the members are changing. */
-static uint32_t settled_voters(const struct world *w)
+/* Returns NULL if there is no controller. */
+static const struct metadata *controller_of(const struct world *w)
 {
     for (int b = 0; b < w->cluster.count; b++) {
         const struct core *zero =
             world_is_up(w, b) ? node_core(w->cluster.brokers[b].node, 0) : NULL;
-        struct replica_member members[REPLICA_COUNT_MAX];
-        bool is_settled = false;
-        uint32_t voters = 0;
 
-        if (zero == NULL || zero->metadata == NULL || !metadata_decides(zero)) {
-            continue;
+        if (zero != NULL && metadata_decides(zero)) {
+            return zero->metadata;
         }
-        for (int i = replica_members(&zero->metadata->replica, members, &is_settled); i > 0; i--) {
-            voters |= members[i - 1].voter ? 1U << replica_node(members[i - 1].id) : 0;
-        }
-        return is_settled ? voters : 0;
     }
-    return 0;
+    return NULL;
+}
+
+/* Returns a bit for each member, or only for each voter. Returns 0 if there is no controller, or if the members are changing. */
+static uint32_t settled_members(const struct world *w, bool only_voters)
+{
+    const struct metadata *m = controller_of(w);
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool is_settled = false;
+    uint32_t bits = 0;
+
+    for (int i = m == NULL ? 0 : replica_members(&m->replica, members, &is_settled); i > 0; i--) {
+        bits |= members[i - 1].voter || !only_voters ? 1U << replica_node(members[i - 1].id) : 0;
+    }
+    return is_settled ? bits : 0;
+}
+
+static uint32_t settled_voters(const struct world *w)
+{
+    return settled_members(w, true);
 }
 
 static void watch(struct world *w, void *state)
@@ -124,25 +138,80 @@ static void replace(struct world *w, struct replacement *v)
                    v->replaced);
 }
 
+struct joining {
+    const struct world *w;
+    int node;
+};
+
+static bool is_admitted(void *context)
+{
+    const struct joining *j = context;
+    const struct metadata *m = controller_of(j->w);
+
+    for (int i = 0; m != NULL && i < m->join_request_count; i++) {
+        if (m->join_requests[i].granted && replica_node(m->join_requests[i].id) == j->node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_left(void *context)
+{
+    const struct joining *j = context;
+    const uint32_t members = settled_members(j->w, false);
+
+    return members != 0 && (members >> j->node & 1) == 0 && !is_admitted(context);
+}
+
+static void lose(struct world *w, int node)
+{
+    sim_note(w->sim, "broker %d is lost", node);
+    sim_node_power_off(w->cluster.brokers[node].machine);
+    cluster_stage_down(&w->cluster, node);
+    sim_disk_wipe(world_disk(w, node));
+}
+
+static void start_again(struct world *w, int node)
+{
+    (void)sim_node_restart(w->cluster.brokers[node].machine);
+    SCENARIO_CHECK(cluster_stage_up(&w->cluster, node), "the replaced node does not start");
+}
+
+static void await_departure(struct world *w, struct joining *j)
+{
+    SCENARIO_CHECK(sim_run_until(w->sim, has_left, j, JOIN_PATIENCE_US),
+                   "broker %d is down and not registered, but stays in the quorum", j->node);
+}
+
+static void die_while_joining(struct world *w, struct replacement *v)
+{
+    struct joining j = {w, v->replaced};
+
+    await_departure(w, &j);
+    start_again(w, j.node);
+    SCENARIO_CHECK(sim_run_until(w->sim, is_admitted, &j, JOIN_PATIENCE_US),
+                   "the controller does not admit broker %d", j.node);
+    lose(w, j.node);
+    insist(w, v, world_text(w, "cluster replace %d --yes", j.node));
+    await_departure(w, &j);
+}
+
 /* The balancer's part has paused the balancer, and expects it to end so. */
 static void quiet(struct world *w, void *state)
 {
     struct replacement *v = state;
-    struct sim_node *machine = w->cluster.brokers[v->replaced].machine;
 
     if (!image_allows(replicas_image(w), FEATURE_LEVEL_6)) {
         return;
     }
     replicas_await_ready(w);
-    sim_note(w->sim, "broker %d is lost", v->replaced);
-    sim_node_power_off(machine);
-    cluster_stage_down(&w->cluster, v->replaced);
-    sim_disk_wipe(world_disk(w, v->replaced));
+    lose(w, v->replaced);
     insist(w, v, "balancer resume");
     replace(w, v);
+    die_while_joining(w, v);
     insist(w, v, "balancer pause");
-    (void)sim_node_restart(machine);
-    SCENARIO_CHECK(cluster_stage_up(&w->cluster, v->replaced), "the replaced node does not start");
+    start_again(w, v->replaced);
     replicas_await_ready(w);
 }
 
