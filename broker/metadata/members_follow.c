@@ -8,6 +8,7 @@
  *          over at that moment. So a registered node without a replica is given one, with the id from its registration.
  * EXPIRY   A granted request keeps its node a member. So it expires if the node is down, is not registered and has stopped asking.
  * VOTERS   A voter that is down is demoted only if a live node replaces it: two live voters of three are better than two of two.
+ *          An unregistered node gets no vote and does not count towards three voters, because its registration may be refused.
  *          A broker-only node is not a voter, unless it is the first node and created the log.
  * DRAINED  A drained node is about to stop. If the quorum would not survive that, its vote moves to another node first.
  * OWNER    Core 0.
@@ -82,14 +83,19 @@ static bool may_vote(const struct core *c, int32_t node)
     return b == NULL || !b->never_controls;
 }
 
+static bool is_registered(const struct core *c, int32_t node)
+{
+    const struct image_broker *b = image_broker_find(c->image, node);
+
+    return b != NULL && b->epoch >= 0;
+}
+
 /* True if the node is down and has been unregistered. At feature level 0, a configured voter may simply not have registered yet.
  * From level 1, all initial members have registered once, so a missing registration means removal. */
 static bool is_gone(const struct core *c, int32_t node)
 {
-    const struct image_broker *b = image_broker_find(c->image, node);
-
     return (!is_named(c->node, node) || image_allows(c->image, FEATURE_LEVEL_1)) &&
-           !is_up(c, node) && (b == NULL || b->epoch < 0);
+           !is_up(c, node) && !is_registered(c, node);
 }
 
 /* ---- choosing members ---- */
@@ -192,7 +198,9 @@ static int voters_wanted(const struct core *c, const struct wanted *w)
     int most = MAX((int)VOTERS, o->seeds_begin != NULL ? o->seed_count + 1 : 0), can = 0;
 
     for (int i = 0; i < w->count; i++) {
-        can += may_vote(c, replica_node(w->at[i].id));
+        const int32_t node = replica_node(w->at[i].id);
+
+        can += may_vote(c, node) && (w->at[i].voter || is_registered(c, node));
     }
     return can >= most ? most : can >= VOTERS ? VOTERS : 1;
 }
@@ -233,6 +241,10 @@ static enum claim claim_of(const struct core *c, int32_t node, bool votes)
     bool is_drained = cordon_is_set(c->image, node);
 
     if (!votes && !is_up(c, node)) {
+        return CLAIM_NONE;
+    }
+    /* At feature level 0, a configured voter may not have registered yet; see is_gone(). */
+    if (!votes && !is_registered(c, node) && image_allows(c->image, FEATURE_LEVEL_1)) {
         return CLAIM_NONE;
     }
     if (is_named(c->node, node)) {

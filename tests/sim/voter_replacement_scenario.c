@@ -2,18 +2,21 @@
  *
  * CHECKED  `weir cluster replace` finishes although it is killed at random requests. Afterwards any node may stop, and a node with the
  *          old list and an empty disk finds the substitute when that is the controller. Two voters are never called healthy.
- *          A node that is removed, or dies before it registers, does not remain an observer.
+ *          A node that is removed, or dies before it registers, does not remain an observer. An unregistered node does not
+ *          affect who votes.
  */
 #include "tests/sim/copies_stage.h"
 
 #include "base/log.h"
 #include "broker/config/config.h"
+#include "broker/image/image.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
 #include "broker/replica/replica_id.h"
 #include "tools/cli/cli.h"
 
 enum { LOST = 2, SUBSTITUTE = 3, KILLS = 3, REQUESTS = 60, ATTEMPTS_MAX = 20, STRANGER = 9 };
+enum { JOINING_US = 15 * SECOND_US };
 
 static struct command_result weir(struct copies_stage *s, const char *line, uint32_t dies_at)
 {
@@ -132,15 +135,11 @@ SCENARIO(a_node_that_joined_and_was_removed_leaves_the_quorum, SIM_FEW_SEEDS)
     log_level_set(level);
 }
 
-SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
+/* The first three nodes must be running. */
+static void request_join_and_die(struct site *t)
 {
-    const enum log_level level = log_level();
-    struct copies_stage s = {.run = run};
-
-    log_level_set(LOG_OFF);
-    copies_begin(&s);
     for (int i = 0; i < SUBSTITUTE; i++) { /* only the controller accepts the request */
-        struct core *zero = node_core(s.home.at[i].node, 0);
+        struct core *zero = node_core(t->at[i].node, 0);
 
         (void)core_act_as(zero);
         zero->now_us = env_now_us(zero->env);
@@ -148,8 +147,67 @@ SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
         (void)core_act_as(NULL);
         env_wake(zero->env, zero->poller);
     }
+}
+
+SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    request_join_and_die(&s.home);
     expect(&s, "cluster replace 9 --yes", CLI_REFUSED, "is not registered");
     expect(&s, "cluster replace 9 --yes", CLI_OK, "nothing to replace");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+/* The other nodes still list the replaced voter. It returns, but advertises no host, so its registration is refused. */
+SCENARIO(an_unregistered_node_does_not_take_its_vote_back, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    lose_voter(&s);
+    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    site_wipe(&s.home, LOST);
+    SCENARIO_CHECK(config_set(s.home.at[LOST].config, BYTES("advertised.listeners"),
+                              BYTES("PLAINTEXT://:9092"), CONFIG_FROM_SET) == OK,
+                   "%s", err_crumb());
+    site_start(&s.home, LOST);
+    copies_run(&s, JOINING_US);
+    const struct image *image = node_core(s.home.at[LOST].node, 0)->image;
+
+    SCENARIO_CHECK(image_broker_find(image, 0) != NULL && image_broker_find(image, LOST) == NULL,
+                   "the node has not joined, or is registered");
+    site_crash(&s.home, LOST);
+    site_crash(&s.home, 1);
+    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+/* Two nodes that were formed with a seed have one voter, so that the other may fail. */
+SCENARIO(an_unregistered_node_does_not_count_towards_three_voters, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run, .uses_seeds = true};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    site_crash(&s.home, SUBSTITUTE);
+    expect(&s, "cluster drain 3 --yes", CLI_OK, "");
+    expect(&s, "cluster remove 3", CLI_OK, "unregistered");
+    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    request_join_and_die(&s.home);
+    site_stop(&s.home, LOST);
+    expect(&s, "cluster remove 2", CLI_OK, "unregistered");
+    copies_run(&s, SECOND_US);
+    site_crash(&s.home, metadata_decides(node_core(s.home.at[0].node, 0)) ? 1 : 0);
+    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }
