@@ -90,12 +90,17 @@ static bool is_registered(const struct core *c, int32_t node)
     return b != NULL && b->epoch >= 0;
 }
 
-/* True if the node is down and has been unregistered. At feature level 0, a configured voter may simply not have registered yet.
- * From level 1, all initial members have registered once, so a missing registration means removal. */
-static bool is_gone(const struct core *c, int32_t node)
+/* True if the node has been unregistered, or has yet to register. At feature level 0, a configured voter needs no registration.
+ * From level 1, all initial members have registered once, so a missing registration means that the node is removed or new. */
+static bool is_outsider(const struct core *c, int32_t node)
 {
     return (!is_named(c->node, node) || image_allows(c->image, FEATURE_LEVEL_1)) &&
-           !is_up(c, node) && !is_registered(c, node);
+           !is_registered(c, node);
+}
+
+static bool is_gone(const struct core *c, int32_t node)
+{
+    return is_outsider(c, node) && !is_up(c, node);
 }
 
 /* ---- choosing members ---- */
@@ -222,13 +227,13 @@ static int choose(const struct core *c, struct wanted *w, int missing, bool vote
 /* How strong a member's claim to one of the configured votes is, strongest first. */
 enum claim { CLAIM_LISTED, CLAIM_SUBSTITUTE, CLAIM_NEW_SUBSTITUTE, CLAIM_DRAINED, CLAIM_NONE };
 
-/* True if a configured voter has been drained or removed. */
+/* True if a configured voter is drained or not registered. */
 static bool has_vacancy(const struct core *c)
 {
     const struct node_options *o = &c->node->options;
 
     for (int i = 0; i < o->voter_count; i++) {
-        if (is_gone(c, o->voters[i].node) || cordon_is_set(c->image, o->voters[i].node)) {
+        if (is_outsider(c, o->voters[i].node) || cordon_is_set(c->image, o->voters[i].node)) {
             return true;
         }
     }
@@ -240,11 +245,7 @@ static enum claim claim_of(const struct core *c, int32_t node, bool votes)
 {
     bool is_drained = cordon_is_set(c->image, node);
 
-    if (!votes && !is_up(c, node)) {
-        return CLAIM_NONE;
-    }
-    /* At feature level 0, a configured voter may not have registered yet; see is_gone(). */
-    if (!votes && !is_registered(c, node) && image_allows(c->image, FEATURE_LEVEL_1)) {
+    if (!votes && (!is_up(c, node) || is_outsider(c, node))) {
         return CLAIM_NONE;
     }
     if (is_named(c->node, node)) {

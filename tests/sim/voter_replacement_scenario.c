@@ -47,13 +47,18 @@ static void lose_voter(struct copies_stage *s)
     (void)site_await_health(&s->home, "weir cluster replace 2");
 }
 
-static void restart_with_roles(struct site *t, const char *roles)
+static void change_roles(struct site *t, const char *roles)
 {
     site_stop(t, SUBSTITUTE);
     SCENARIO_CHECK(config_set(t->at[SUBSTITUTE].config, BYTES("process.roles"), bytes_of(roles),
                               CONFIG_FROM_SET) == OK,
                    "%s", err_crumb());
     site_start(t, SUBSTITUTE);
+}
+
+static void restart_with_roles(struct site *t, const char *roles)
+{
+    change_roles(t, roles);
     (void)site_await_health(t, NULL);
 }
 
@@ -163,7 +168,21 @@ SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
     log_level_set(level);
 }
 
-/* The other nodes still list the replaced voter. It returns, but advertises no host, so its registration is refused. */
+/* The other nodes still list the removed voter. It returns, but advertises no host, so its registration is refused. */
+static void return_unregistered(struct copies_stage *s)
+{
+    site_wipe(&s->home, LOST);
+    SCENARIO_CHECK(config_set(s->home.at[LOST].config, BYTES("advertised.listeners"),
+                              BYTES("PLAINTEXT://:9092"), CONFIG_FROM_SET) == OK,
+                   "%s", err_crumb());
+    site_start(&s->home, LOST);
+    copies_run(s, JOINING_US);
+    const struct image *image = node_core(s->home.at[LOST].node, 0)->image;
+
+    SCENARIO_CHECK(image_broker_find(image, 0) != NULL && image_broker_find(image, LOST) == NULL,
+                   "the node has not joined, or is registered");
+}
+
 SCENARIO(an_unregistered_node_does_not_take_its_vote_back, SIM_FEW_SEEDS)
 {
     const enum log_level level = log_level();
@@ -173,17 +192,28 @@ SCENARIO(an_unregistered_node_does_not_take_its_vote_back, SIM_FEW_SEEDS)
     copies_begin(&s);
     lose_voter(&s);
     expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
-    site_wipe(&s.home, LOST);
-    SCENARIO_CHECK(config_set(s.home.at[LOST].config, BYTES("advertised.listeners"),
-                              BYTES("PLAINTEXT://:9092"), CONFIG_FROM_SET) == OK,
-                   "%s", err_crumb());
-    site_start(&s.home, LOST);
-    copies_run(&s, JOINING_US);
-    const struct image *image = node_core(s.home.at[LOST].node, 0)->image;
-
-    SCENARIO_CHECK(image_broker_find(image, 0) != NULL && image_broker_find(image, LOST) == NULL,
-                   "the node has not joined, or is registered");
+    return_unregistered(&s);
     site_crash(&s.home, LOST);
+    site_crash(&s.home, 1);
+    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+SCENARIO(an_unregistered_node_does_not_keep_the_vote_from_a_substitute, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    restart_with_roles(&s.home, "broker");
+    lose_voter(&s);
+    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
+    return_unregistered(&s);
+    change_roles(&s.home, "broker,controller");
+    copies_run(&s, JOINING_US);
     site_crash(&s.home, 1);
     expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
