@@ -1,7 +1,7 @@
 /* broker/clients/admission.c: handles requests that arrive before the node has joined its cluster.
  *
  * WHY      Kafka's brokers do not listen until they are registered. Weir listens at once, because other nodes use the same listeners.
- * WAIT     The wait ends when the image contains this process and all live voters, at the timeout, or at shutdown (which closes the
+ * WAIT     The wait ends when the image contains this process and all live founders, at the timeout, or at shutdown (which closes the
  *          waiting connections). After that no request waits here again.
  * CUT OFF  Evaluated for each Metadata or FindCoordinator request, from the brokers that this core can reach.
  * OWNER    Each core has its own list. Entries live in the arenas of their requests.
@@ -25,11 +25,15 @@ struct waiting {
     struct bytes frame;
 };
 
-/* Are all configured voters that are alive also registered? */
+/* True unless a live founder of the cluster has yet to register. The feature level rises only after all founders have registered.
+ * A configured voter that is unregistered after that has been removed or is new, and may never register. */
 static bool knows_others(const struct core *c)
 {
     const struct node_options *o = &c->node->options;
 
+    if (image_allows(c->image, FEATURE_LEVEL_1)) {
+        return true;
+    }
     for (int i = 0; i < o->voter_count; i++) {
         const struct image_broker *b = image_broker_find(c->image, o->voters[i].node);
 

@@ -1,8 +1,8 @@
 /* broker/clients/admission.h: holds back client requests until a cluster node has current metadata.
  *
  * A node that has just started has stale metadata or none. Clients would believe its responses: that a topic does not exist, or that
- * the cluster has one broker. So requests wait, for at most ADMISSION_US, until this process and the other live voters are
- * registered. ApiVersions and SASL requests are served at once.
+ * the cluster has one broker. So requests wait, for at most ADMISSION_US, until this process is registered, and in a new
+ * cluster the other live voters too. ApiVersions and SASL requests are served at once.
  *
  * If the cluster is running and this node has a new or wiped disk, the connection is closed instead. Joining takes seconds, and a
  * disconnected client tries another broker at once. With an authorizer, a node that has no metadata and reaches no other node keeps

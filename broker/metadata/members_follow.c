@@ -245,7 +245,8 @@ static enum claim claim_of(const struct core *c, int32_t node, bool votes)
 {
     bool is_drained = cordon_is_set(c->image, node);
 
-    if (!votes && (!is_up(c, node) || is_outsider(c, node))) {
+    /* A controller can be unregistered for a moment, because it decides on its own registration. */
+    if ((!votes && !is_up(c, node)) || (is_outsider(c, node) && node != c->node->broker_id)) {
         return CLAIM_NONE;
     }
     if (is_named(c->node, node)) {

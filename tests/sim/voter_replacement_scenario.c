@@ -8,11 +8,14 @@
 #include "tests/sim/copies_stage.h"
 
 #include "base/log.h"
+#include "broker/calls/broker_call.h"
 #include "broker/config/config.h"
 #include "broker/image/image.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
 #include "broker/replica/replica_id.h"
+#include "schema/apis.h"
+#include "schema/unregister_broker.h"
 #include "tools/cli/cli.h"
 
 enum { LOST = 2, SUBSTITUTE = 3, KILLS = 3, REQUESTS = 60, ATTEMPTS_MAX = 20, STRANGER = 9 };
@@ -140,17 +143,29 @@ SCENARIO(a_node_that_joined_and_was_removed_leaves_the_quorum, SIM_FEW_SEEDS)
     log_level_set(level);
 }
 
+static struct core *enter_core(struct site *t, int node)
+{
+    struct core *zero = node_core(t->at[node].node, 0);
+
+    (void)core_act_as(zero);
+    zero->now_us = env_now_us(zero->env);
+    return zero;
+}
+
+static void leave_core(struct core *zero)
+{
+    (void)core_act_as(NULL);
+    env_wake(zero->env, zero->poller);
+}
+
 /* The first three nodes must be running. */
 static void request_join_and_die(struct site *t)
 {
     for (int i = 0; i < SUBSTITUTE; i++) { /* only the controller accepts the request */
-        struct core *zero = node_core(t->at[i].node, 0);
+        struct core *zero = enter_core(t, i);
 
-        (void)core_act_as(zero);
-        zero->now_us = env_now_us(zero->env);
         members_request_join(zero, replica_id_make(STRANGER, 1));
-        (void)core_act_as(NULL);
-        env_wake(zero->env, zero->poller);
+        leave_core(zero);
     }
 }
 
@@ -168,8 +183,8 @@ SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
     log_level_set(level);
 }
 
-/* The other nodes still list the removed voter. It returns, but advertises no host, so its registration is refused. */
-static void return_unregistered(struct copies_stage *s)
+/* The lost voter returns with an empty disk. It advertises no host, so its registration is refused. */
+static void return_without_host(struct copies_stage *s)
 {
     site_wipe(&s->home, LOST);
     SCENARIO_CHECK(config_set(s->home.at[LOST].config, BYTES("advertised.listeners"),
@@ -177,6 +192,12 @@ static void return_unregistered(struct copies_stage *s)
                    "%s", err_crumb());
     site_start(&s->home, LOST);
     copies_run(s, JOINING_US);
+}
+
+/* The voter has been removed, but the other nodes still list it. */
+static void return_unregistered(struct copies_stage *s)
+{
+    return_without_host(s);
     const struct image *image = node_core(s->home.at[LOST].node, 0)->image;
 
     SCENARIO_CHECK(image_broker_find(image, 0) != NULL && image_broker_find(image, LOST) == NULL,
@@ -216,6 +237,76 @@ SCENARIO(an_unregistered_node_does_not_keep_the_vote_from_a_substitute, SIM_FEW_
     copies_run(&s, JOINING_US);
     site_crash(&s.home, 1);
     expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+struct unregistration {
+    struct broker_call call;
+    bool has_ended;
+};
+
+static void unregistration_ended(struct broker_call *call, enum err e)
+{
+    SCENARIO_CHECK(e == OK, "UnregisterBroker fails: %s", err_name(e));
+    CONTAINER_OF(call, struct unregistration, call)->has_ended = true;
+}
+
+/* Sends the request as Kafka's tools do, without checking that the node is down. */
+static void unregister(struct copies_stage *s, int node)
+{
+    const struct unregister_broker_request in = {.broker_id = node};
+    struct unregister_broker_response out;
+    struct unregistration u = {.call = {.api = API_UNREGISTER_BROKER,
+                                        .in = &in,
+                                        .out = &out,
+                                        .arena = s->run->arena,
+                                        .done = unregistration_ended}};
+    struct core *zero = enter_core(&s->home, 0);
+
+    broker_call_start(zero, BROKER_CALL_ANY, &u.call);
+    leave_core(zero);
+    copies_run(s, JOINING_US);
+    SCENARIO_CHECK(u.has_ended && out.error_code == KAFKA_NONE, "node %d stays registered", node);
+}
+
+SCENARIO(an_unregistered_node_loses_its_vote_although_it_runs, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    restart_with_roles(&s.home, "broker");
+    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    return_without_host(&s);
+    unregister(&s, LOST);
+    change_roles(&s.home, "broker,controller");
+    copies_run(&s, JOINING_US);
+    site_crash(&s.home, LOST);
+    site_crash(&s.home, 1);
+    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+SCENARIO(an_unregistered_node_does_not_delay_the_clients_of_a_restarted_one, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    lose_voter(&s);
+    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    return_unregistered(&s);
+    site_stop(&s.home, 0);
+    site_start(&s.home, 0);
+    copies_run(&s, JOINING_US);
+    const struct command how = {.machine = s.shell, .arena = run->arena};
+    const struct command_result r = command_run(&how, "topic list --timeout 3 -b 10.0.0.1");
+
+    SCENARIO_CHECK(r.status == CLI_OK, "the restarted node does not serve: %s", r.err);
     copies_end(&s);
     log_level_set(level);
 }
