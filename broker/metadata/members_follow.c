@@ -8,7 +8,7 @@
  *          over at that moment. So a registered node without a replica is given one, with the id from its registration.
  * EXPIRY   A granted request keeps its node a member. So it expires if the node is down, is not registered and has stopped asking.
  * VOTERS   A voter that is down is demoted only if a live node replaces it: two live voters of three are better than two of two.
- *          An unregistered node gets no vote and does not count towards three voters, because its registration may be refused.
+ *          An unregistered node has no vote and does not count towards three voters, because its registration may be refused.
  *          A broker-only node is not a voter, unless it is the first node and created the log.
  * DRAINED  A drained node is about to stop. If the quorum would not survive that, its vote moves to another node first.
  * OWNER    Core 0.
@@ -75,14 +75,6 @@ static bool is_steady(const struct core *c, int32_t node)
     return node == c->node->broker_id || (b != NULL && b->epoch >= 0 && !b->fenced);
 }
 
-/* True if the node's process.roles includes controller, or is unknown. */
-static bool may_vote(const struct core *c, int32_t node)
-{
-    const struct image_broker *b = image_broker_find(c->image, node);
-
-    return b == NULL || !b->never_controls;
-}
-
 static bool is_registered(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
@@ -90,17 +82,26 @@ static bool is_registered(const struct core *c, int32_t node)
     return b != NULL && b->epoch >= 0;
 }
 
-/* True if the node has been unregistered, or has yet to register. At feature level 0, a configured voter needs no registration.
- * From level 1, all initial members have registered once, so a missing registration means that the node is removed or new. */
+/* True if the node has been removed, or is new. At feature level 0 that is unknown, because a founder may not have registered yet.
+ * From level 1, all founders have registered once. */
 static bool is_outsider(const struct core *c, int32_t node)
 {
-    return (!is_named(c->node, node) || image_allows(c->image, FEATURE_LEVEL_1)) &&
-           !is_registered(c, node);
+    return image_allows(c->image, FEATURE_LEVEL_1) && !is_registered(c, node);
 }
 
+/* True if the node is not an outsider, and its process.roles includes controller or is unknown. */
+static bool may_vote(const struct core *c, int32_t node)
+{
+    const struct image_broker *b = image_broker_find(c->image, node);
+
+    return !is_outsider(c, node) && (b == NULL || !b->never_controls);
+}
+
+/* True if the node is down and unregistered. A configured voter stays a member unless it is an outsider. */
 static bool is_gone(const struct core *c, int32_t node)
 {
-    return is_outsider(c, node) && !is_up(c, node);
+    return !is_up(c, node) &&
+           (is_named(c->node, node) ? is_outsider(c, node) : !is_registered(c, node));
 }
 
 /* ---- choosing members ---- */
@@ -245,8 +246,7 @@ static enum claim claim_of(const struct core *c, int32_t node, bool votes)
 {
     bool is_drained = cordon_is_set(c->image, node);
 
-    /* A controller can be unregistered for a moment, because it decides on its own registration. */
-    if ((!votes && !is_up(c, node)) || (is_outsider(c, node) && node != c->node->broker_id)) {
+    if ((!votes && !is_up(c, node)) || is_outsider(c, node)) {
         return CLAIM_NONE;
     }
     if (is_named(c->node, node)) {
@@ -281,7 +281,17 @@ static void choose_named(const struct core *c, struct wanted *w)
             }
         }
     }
-    for (int i = 0; i < w->count && voters == 0; i++) {
+}
+
+/* Keeps the old voters if no member qualifies, as when the only node has yet to register. */
+static void keep_some_voter(struct wanted *w)
+{
+    bool has_voter = false;
+
+    for (int i = 0; i < w->count; i++) {
+        has_voter = has_voter || w->at[i].voter;
+    }
+    for (int i = 0; i < w->count && !has_voter; i++) {
         w->at[i].voter = w->voted[i];
     }
 }
@@ -294,9 +304,10 @@ static void choose_voters(const struct core *c, struct wanted *w)
         int32_t node = replica_node(w->at[i].id);
 
         w->voted[i] = w->at[i].voter;
-        w->at[i].voter = node == c->node->broker_id;
+        w->at[i].voter = node == c->node->broker_id && !is_outsider(c, node);
+        missing -= w->at[i].voter;
     }
-    missing = choose(c, w, missing - 1, true, true);
+    missing = choose(c, w, missing, true, true);
     missing = choose(c, w, missing, false, true);
     missing = choose(c, w, missing, true, false);
     for (int i = 0; i < w->count && missing % 2 == 1;
@@ -411,6 +422,7 @@ static void update_members(struct core *c)
     } else {
         choose_voters(c, &w);
     }
+    keep_some_voter(&w);
     skip_replaced(m, &w);
     relieve_drained(c, &w);
     enum err e = replica_change(&m->replica, w.at, w.count);

@@ -290,6 +290,40 @@ SCENARIO(an_unregistered_node_loses_its_vote_although_it_runs, SIM_FEW_SEEDS)
     log_level_set(level);
 }
 
+/* Returns -1 if there is none. */
+static int controller_of(const struct site *t)
+{
+    for (int i = 0; i < SITE_NODES; i++) {
+        if (metadata_decides(node_core(t->at[i].node, 0))) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+/* New nodes find the controller by its registration. */
+SCENARIO(an_unregistered_node_does_not_remain_the_controller, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    s.uses_seeds = run->seed % 2 == 0;
+    copies_begin(&s);
+    copies_run(&s, JOINING_US);
+    const int old = controller_of(&s.home);
+
+    SCENARIO_CHECK(old >= 0, "there is no controller");
+    s.home.at[old].node->endpoints.advertised[0].host = BYTES(""); /* it cannot register again */
+    unregister(&s, old);
+    const int now = controller_of(&s.home);
+
+    SCENARIO_CHECK(now >= 0 && now != old, "node %d is unregistered, and the controller is %d", old,
+                   now);
+    copies_end(&s);
+    log_level_set(level);
+}
+
 SCENARIO(an_unregistered_node_does_not_delay_the_clients_of_a_restarted_one, SIM_FEW_SEEDS)
 {
     const enum log_level level = log_level();
