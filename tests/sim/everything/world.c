@@ -128,13 +128,18 @@ const char *world_number(struct world *w, int64_t number)
 
 const char *world_text(struct world *w, const char *format, ...)
 {
-    char text[SCENARIO_DRAWN_BYTES];
     va_list args;
 
     va_start(args, format);
-    (void)vsnprintf(text, sizeof(text), format, args);
+    const size_t size = (size_t)vsnprintf(NULL, 0, format, args) + 1;
+    char *text = arena_alloc(&w->scratch, size);
+
     va_end(args);
-    return (const char *)arena_format(&w->scratch, "%s", text).at;
+    SCENARIO_CHECK(text != NULL, "the scratch arena is full");
+    va_start(args, format);
+    (void)vsnprintf(text, size, format, args);
+    va_end(args);
+    return text;
 }
 
 const char *world_user(const struct world *w, const char *name)
