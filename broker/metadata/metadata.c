@@ -608,6 +608,7 @@ void metadata_close(struct core *c)
     metadata_follow_stop(m);
     metadata_level_close(m);
     timer_wheel_cancel(&c->timers, &m->join_expiry);
+    timer_wheel_cancel(&c->timers, &m->resignation);
     image_unref(m->publishing);
     image_unref(m->published);
     image_unref(m->draft);

@@ -2,8 +2,8 @@
  *
  * CHECKED  `weir cluster replace` finishes although it is killed at random requests. Afterwards any node may stop, and a node with the
  *          old list and an empty disk finds the substitute when that is the controller. Two voters are never called healthy.
- *          A node that is removed, or dies before it registers, does not remain an observer. An unregistered node does not
- *          affect who votes.
+ *          A node that is removed, or dies before it registers, does not remain an observer. An unregistered node votes
+ *          only while the quorum needs it, and blocks no new node.
  */
 #include "tests/sim/copies_stage.h"
 
@@ -12,7 +12,7 @@
 #include "broker/config/config.h"
 #include "broker/image/image.h"
 #include "broker/metadata/members_follow.h"
-#include "broker/metadata/metadata.h"
+#include "broker/metadata/metadata_internal.h"
 #include "broker/replica/replica_id.h"
 #include "schema/apis.h"
 #include "schema/unregister_broker.h"
@@ -294,7 +294,7 @@ SCENARIO(an_unregistered_node_loses_its_vote_although_it_runs, SIM_FEW_SEEDS)
 static int controller_of(const struct site *t)
 {
     for (int i = 0; i < SITE_NODES; i++) {
-        if (metadata_decides(node_core(t->at[i].node, 0))) {
+        if (t->at[i].node != NULL && metadata_decides(node_core(t->at[i].node, 0))) {
             return i;
         }
     }
@@ -320,6 +320,47 @@ SCENARIO(an_unregistered_node_does_not_remain_the_controller, SIM_FEW_SEEDS)
 
     SCENARIO_CHECK(now >= 0 && now != old, "node %d is unregistered, and the controller is %d", old,
                    now);
+    copies_end(&s);
+    log_level_set(level);
+}
+
+/* Unregisters a running voter for good, while another voter is down and no node can take a vote. */
+static void strand_voter(struct copies_stage *s, bool is_controller)
+{
+    struct site *t = &s->home;
+
+    site_crash(t, SUBSTITUTE);
+    expect(s, "cluster replace 3 --yes", CLI_OK, "node 3 unregistered");
+    site_crash(t, 1);
+    copies_run(s, JOINING_US);
+    for (int i = 0; (controller_of(t) == LOST) != is_controller; i++) {
+        SCENARIO_CHECK(i < ATTEMPTS_MAX && controller_of(t) >= 0, "the controller does not change");
+        struct core *zero = enter_core(t, controller_of(t));
+
+        replica_transfer_leadership(&zero->metadata->replica, 0);
+        leave_core(zero);
+        copies_run(s, SECOND_US);
+    }
+    t->at[LOST].node->endpoints.advertised[0].host = BYTES(""); /* it cannot register again */
+    unregister(s, LOST);
+}
+
+SCENARIO(an_unregistered_voter_that_is_needed_does_not_block_a_new_node, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    strand_voter(&s, run->seed % 2 == 0);
+    SCENARIO_CHECK(controller_of(&s.home) == 0, "the controller is %d", controller_of(&s.home));
+    site_wipe(&s.home, SUBSTITUTE);
+    site_start(&s.home, SUBSTITUTE);
+    copies_run(&s, JOINING_US);
+    SCENARIO_CHECK(image_broker_find(node_core(s.home.at[0].node, 0)->image, SUBSTITUTE) != NULL,
+                   "the new node has not joined");
+    site_crash(&s.home, LOST); /* the new node has taken its vote */
+    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }

@@ -2,10 +2,11 @@
  *
  * During the faults, a listed voter is cordoned and uncordoned. After them, while the clients still run, that voter loses its disk, and
  * `weir cluster replace` is killed and repeated until it succeeds. Then the node joins again. Its first attempt is killed
- * as soon as the controller has admitted it, which is usually before it has registered.
+ * as soon as the controller has admitted it, which is usually before it has registered. Its second attempt advertises no host, so
+ * it runs without a registration for a while.
  *
  * CHECKED  The quorum never shrinks. The replaced node has no vote, replica or registration, and is not a member of the quorum.
- *          In the end, the listed nodes vote, except for a cordoned one.
+ *          It gets no vote while it runs unregistered. In the end, the listed nodes vote, except for a cordoned one.
  */
 #include "broker/core/node.h"
 #include "broker/image/broker_loads.h"
@@ -15,7 +16,7 @@
 #include "tests/sim/everything/replicas.h"
 
 enum { CORDON_PERCENT = 12, KILLS = 2, REQUESTS_MAX = 250, TRIES_MAX = 60 };
-enum { JOIN_PATIENCE_US = 60 * SECOND_US };
+enum { JOIN_PATIENCE_US = 60 * SECOND_US, UNREGISTERED_US = 3 * SECOND_US };
 
 struct replacement {
     struct command how;
@@ -197,6 +198,39 @@ static void die_while_joining(struct world *w, struct replacement *v)
     await_departure(w, &j);
 }
 
+static bool is_member(void *context)
+{
+    const struct joining *j = context;
+
+    return (settled_members(j->w, false) >> j->node & 1) != 0;
+}
+
+static bool has_vote(void *context)
+{
+    const struct joining *j = context;
+
+    return (settled_voters(j->w) >> j->node & 1) != 0;
+}
+
+static void run_unregistered(struct world *w, const struct replacement *v)
+{
+    struct joining j = {w, v->replaced};
+
+    start_again(w, j.node);
+    struct node *n = w->cluster.brokers[j.node].node;
+
+    for (int i = 0; i < n->endpoints.count; i++) {
+        n->endpoints.advertised[i].host = BYTES("");
+    }
+    SCENARIO_CHECK(sim_run_until(w->sim, is_member, &j, JOIN_PATIENCE_US),
+                   "the controller does not admit broker %d", j.node);
+    SCENARIO_CHECK(!sim_run_until(w->sim, has_vote, &j, UNREGISTERED_US) &&
+                       image_broker_find(replicas_image(w), j.node) == NULL,
+                   "broker %d advertises no host, but has a vote or a registration", j.node);
+    lose(w, j.node);
+    await_departure(w, &j);
+}
+
 /* The balancer's part has paused the balancer, and expects it to end so. */
 static void quiet(struct world *w, void *state)
 {
@@ -210,6 +244,7 @@ static void quiet(struct world *w, void *state)
     insist(w, v, "balancer resume");
     replace(w, v);
     die_while_joining(w, v);
+    run_unregistered(w, v);
     insist(w, v, "balancer pause");
     start_again(w, v->replaced);
     replicas_await_ready(w);
