@@ -239,15 +239,8 @@ static const struct grant *other_grant(const struct formation_state *d, int32_t 
 /* True if the node id belongs to a node that is running or may come back. */
 static bool is_used(const struct core *c, int32_t node)
 {
-    uint64_t members[REPLICA_COUNT_MAX];
-    int count = metadata_members(c, members);
-
-    for (int i = 0; i < count; i++) {
-        if (replica_node(members[i]) == node) {
-            return true;
-        }
-    }
-    return node == c->node->broker_id || image_broker_find(c->image, node) != NULL;
+    return metadata_has_member(c, node) || node == c->node->broker_id ||
+           image_broker_find(c->image, node) != NULL;
 }
 
 static int32_t choose_node_id(struct formation_state *d, const struct formation_message *request)
@@ -356,7 +349,8 @@ static void admit_node(struct core *c, int32_t node, const struct formation_mess
     for (int i = 0; d != NULL && i < GRANTS_MAX; i++) {
         d->grants[i].has_arrived = d->grants[i].has_arrived || d->grants[i].node == node;
     }
-    bool is_expected = peers_knows(c, node) || image_broker_find(c->image, node) != NULL;
+    bool is_expected = peers_knows(c, node) || image_broker_find(c->image, node) != NULL ||
+                       metadata_has_member(c, node);
 
     if ((metadata_decides(c) || is_expected) && formation_address(c, m, &at)) {
         formation_try_address(c, node, &at);

@@ -161,11 +161,11 @@ void peer_addresses_image_changed(struct core *c, const struct image *old)
             add_peer(c, b);
         }
     }
-    for (int32_t i = 0; old != NULL && i < image_broker_count(old); i++) {
-        int32_t id = image_broker_at(old, i)->id;
+}
 
-        if (image_broker_find(c->image, id) == NULL && !is_voter(c->node, id)) {
-            peers_forget(c, id);
-        }
+void peer_addresses_forget(struct core *c, int32_t node)
+{
+    if (image_broker_find(c->image, node) == NULL && !is_voter(c->node, node)) {
+        peers_forget(c, node);
     }
 }

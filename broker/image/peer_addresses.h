@@ -18,6 +18,8 @@ bool neighbour_address(const struct core *c, const struct image_broker *b,
 enum err peer_addresses_join(struct core *c);
 enum err peer_addresses_open(struct core *c);
 void peer_addresses_image_changed(struct core *c, const struct image *old);
+/* Stops connecting to a node, unless it is registered or is a configured voter. broker/metadata/member_addresses.h decides when. */
+void peer_addresses_forget(struct core *c, int32_t node);
 
 /* Tries an address that a node has reported before registering. Ignored if the node is reachable at its known address, or if its
  * address is configured. */

@@ -28,6 +28,7 @@
 #include "broker/image/restored_topics.h"
 #include "broker/metadata/core_choice.h"
 #include "broker/metadata/id_skip.h"
+#include "broker/metadata/member_addresses.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_level.h"
@@ -191,6 +192,7 @@ static void log_moved(void *context, enum err err)
         metadata_follow(m);
         metadata_level_review(m);
         members_log_moved(m->core);
+        member_addresses_log_moved(m->core);
     } else {
         pending_failed(m, err);
     }

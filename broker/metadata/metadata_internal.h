@@ -34,10 +34,12 @@ struct metadata {
     struct core *core;
     struct metadata_join_request join_requests[METADATA_JOIN_REQUESTS_MAX];
     int join_request_count;
-    struct timer join_expiry; /* fires when the next join request expires */
-    struct timer resignation; /* fires while this node is an unregistered controller */
-    bool has_waiting_members; /* a granted request did not fit into the current change */
-    struct replica replica;   /* the local replica of the metadata log */
+    struct timer join_expiry;           /* fires when the next join request expires */
+    struct timer resignation;           /* fires while this node is an unregistered controller */
+    bool has_waiting_members;           /* a granted request did not fit into the current change */
+    int32_t leaving[REPLICA_COUNT_MAX]; /* member_addresses.c: ids of unregistered members */
+    int leaving_count;
+    struct replica replica; /* the local replica of the metadata log */
     struct metadata_snapshots *snapshots;
     const struct image *durable; /* the newest image that may be published */
     const struct image *draft;

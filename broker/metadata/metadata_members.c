@@ -39,3 +39,15 @@ enum err metadata_bootstrap(struct core *core_0, const uint64_t *members, int co
 {
     return replica_found(&core_0->metadata->replica, members, count);
 }
+
+bool metadata_has_member(const struct core *core_0, int32_t node)
+{
+    uint64_t members[REPLICA_COUNT_MAX];
+
+    for (int i = metadata_members(core_0, members) - 1; i >= 0; i--) {
+        if (replica_node(members[i]) == node) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -16,6 +16,8 @@ uint64_t metadata_replica_id(const struct core *core_0);
 /* Fills `out` with the members of the newest Raft configuration in the local log, committed or not. Returns their number, which is 0
  * if this node was never in a cluster. */
 int metadata_members(const struct core *core_0, uint64_t out[REPLICA_COUNT_MAX]);
+/* True if metadata_members() includes a replica of this node. */
+bool metadata_has_member(const struct core *core_0, int32_t node);
 
 /* Bootstraps a new cluster with these members, the first of which is this node. Does nothing if the cluster is already bootstrapped.
  * Can fail with ERR_NOMEM. */

@@ -13,6 +13,7 @@
 #include "broker/image/image.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_internal.h"
+#include "broker/peers/peers.h"
 #include "broker/replica/replica_id.h"
 #include "schema/apis.h"
 #include "schema/unregister_broker.h"
@@ -348,7 +349,7 @@ static void strand_voter(struct copies_stage *s, bool is_controller)
 SCENARIO(an_unregistered_voter_that_is_needed_does_not_block_a_new_node, SIM_FEW_SEEDS)
 {
     const enum log_level level = log_level();
-    struct copies_stage s = {.run = run};
+    struct copies_stage s = {.run = run, .uses_seeds = run->seed % 4 >= 2};
 
     log_level_set(LOG_OFF);
     copies_begin(&s);
@@ -359,8 +360,40 @@ SCENARIO(an_unregistered_voter_that_is_needed_does_not_block_a_new_node, SIM_FEW
     copies_run(&s, JOINING_US);
     SCENARIO_CHECK(image_broker_find(node_core(s.home.at[0].node, 0)->image, SUBSTITUTE) != NULL,
                    "the new node has not joined");
-    site_crash(&s.home, LOST); /* the new node has taken its vote */
+    site_crash(&s.home, LOST); /* it has lost its vote */
     expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+/* Neither the list of voters nor a registration has the substitute's address. */
+SCENARIO(an_unregistered_substitute_is_reached_until_it_leaves_the_quorum, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    lose_voter(&s);
+    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    site_crash(&s.home, 1);
+    copies_run(&s, JOINING_US);
+    s.home.at[SUBSTITUTE].node->endpoints.advertised[0].host = BYTES("");
+    unregister(&s, SUBSTITUTE);
+    SCENARIO_CHECK(controller_of(&s.home) == 0, "the controller is %d", controller_of(&s.home));
+    site_crash(&s.home, 0);
+    site_crash(&s.home, SUBSTITUTE);
+    site_start(&s.home, 0);
+    site_start(&s.home, SUBSTITUTE);
+    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    site_start(&s.home, 1);
+    (void)site_await_health(&s.home, NULL);
+    site_crash(&s.home, SUBSTITUTE);
+    unregister(&s, SUBSTITUTE);
+    for (int i = 0; i < LOST; i++) {
+        SCENARIO_CHECK(!peers_knows(node_core(s.home.at[i].node, 0), SUBSTITUTE),
+                       "node %d still connects to the removed node", i);
+    }
     copies_end(&s);
     log_level_set(level);
 }
