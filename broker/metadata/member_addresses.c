@@ -1,4 +1,7 @@
-/* broker/metadata/member_addresses.c: lists the unregistered members in struct metadata until they leave. */
+/* broker/metadata/member_addresses.c: lists the unregistered members in struct metadata until they leave.
+ *
+ * RESTART  The list is not stored. After a restart, such a member reports its own address (broker/cluster/formation_answer.c).
+ */
 #include "broker/metadata/member_addresses.h"
 
 #include "broker/image/peer_addresses.h"
