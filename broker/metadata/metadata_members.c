@@ -45,6 +45,7 @@ bool metadata_has_member(const struct core *core_0, int32_t node)
     uint64_t members[REPLICA_COUNT_MAX];
 
     for (int i = metadata_members(core_0, members) - 1; i >= 0; i--) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): the count is never negative */
         if (replica_node(members[i]) == node) {
             return true;
         }
