@@ -59,7 +59,8 @@ struct command_result shell_try(struct estate *e, const struct site *s, const ch
     return run(e, s, line, (struct command){0});
 }
 
-const char *shell_until(struct estate *e, const struct site *s, const char *line)
+static const char *repeat(struct estate *e, const struct site *s, const char *line,
+                          shell_remedy *remedy)
 {
     for (const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;; estate_sleep(e, RETRY_MS)) {
         const struct command_result r = shell_try(e, s, line);
@@ -79,7 +80,15 @@ const char *shell_until(struct estate *e, const struct site *s, const char *line
         SCENARIO_CHECK(sim_now(e->sim) < end_us,
                        "weir %s keeps failing on cluster %d with status %d:\n%s%s%s", line,
                        s->options.number, r.status, r.out, r.err, s->refusal);
+        if (remedy != NULL) {
+            remedy(e, r.err);
+        }
     }
+}
+
+const char *shell_until(struct estate *e, const struct site *s, const char *line)
+{
+    return repeat(e, s, line, NULL);
 }
 
 static uint32_t any_request(struct estate *e)
@@ -100,6 +109,12 @@ static void crash_a_node(void *context, uint32_t request)
 
 void shell_step(struct estate *e, struct site *s, const char *line)
 {
+    shell_step_with_remedy(e, s, line, NULL);
+}
+
+void shell_step_with_remedy(struct estate *e, struct site *s, const char *line,
+                            shell_remedy *remedy)
+{
     bool is_done = false;
 
     for (int i = 0; i < INTERRUPTIONS_MAX && !is_done; i++) {
@@ -112,7 +127,7 @@ void shell_step(struct estate *e, struct site *s, const char *line)
         estate_sleep(e, is_done || estate_chance(e, 50) ? 0 : RETRY_MS);
     }
     if (!is_done) {
-        (void)shell_until(e, s, line);
+        (void)repeat(e, s, line, remedy);
     }
     if (e->repeats) {
         (void)shell_try(e, s, line);

@@ -15,6 +15,10 @@ const char *shell_until(struct estate *e, const struct site *s, const char *line
 /* Like shell_until(), for a step that changes something. Depending on the seed, the command is
  * killed, nodes crash while it runs, and it is run again after its success. */
 void shell_step(struct estate *e, struct site *s, const char *line);
+/* Like shell_step(). Once the faults are over, `remedy` gets the error output of each failed attempt. */
+typedef void shell_remedy(struct estate *e, const char *error);
+void shell_step_with_remedy(struct estate *e, struct site *s, const char *line,
+                            shell_remedy *remedy);
 /* A step on the data directory of a stopped node, which may lose power meanwhile. */
 void shell_offline_step(struct estate *e, const struct site *s, int broker, const char *line);
 

@@ -35,6 +35,14 @@ static void lose_reversal(struct estate *e, struct site *old)
         "both clusters accept writes");
 }
 
+/* Crashes can leave the compacted mirror more than WINDOW_MS behind. It then stops, because it may have missed a tombstone. */
+static void repair_mirror(struct estate *e, const char *error)
+{
+    if (e->crashes && strstr(error, "because of compacted. The mirror has stopped") != NULL) {
+        standby_catch_up(e);
+    }
+}
+
 bool run_switch_over(struct estate *e)
 {
     standby_prepare(e);
@@ -45,7 +53,8 @@ bool run_switch_over(struct estate *e)
     if (e->is_level_4 && draw_option(e->run, "uncommitted_group", 50)) {
         (void)newcomer_add(e, true); /* it must not hold the promotion */
     }
-    shell_step(e, e->standby, "link promote dr --quiet-time 500ms --wait 20s");
+    shell_step_with_remedy(e, e->standby, "link promote dr --quiet-time 500ms --wait 20s",
+                           repair_mirror);
     model_check(e);
     const char *difference = model_standby_difference(e);
 
