@@ -18,7 +18,7 @@ enum { RESERVE_SHARE = 20, RESERVE_OWN_BYTES = 1 << 20 };
 /* True if the log can write its note and Raft's internal entries (storage/plog_raft.h). That is allowed even on a full disk, because they
  * are small, and elections and DeleteRecords need them. */
 bool plog_takes_internal_entries(const struct plog *l);
-/* Returns true if a follower whose disk is full may copy this many bytes of records. The bytes are then charged to the space that removing
+/* Returns true if a replica whose disk is full may write this many bytes. The bytes are then charged to the space that removing
  * the reserve file has freed. After false, retry later: the store tries to free its journal files meanwhile. */
 bool plog_borrow_reserve(struct plog *l, size_t bytes);
 

@@ -43,12 +43,13 @@ struct reassigning {
     struct core *core;
     struct arena arena;
     struct timer timer;
+    struct timer retry;               /* for unreplicated partitions whose change has failed */
     struct reassignment_complete own; /* submitted directly if this node is the controller */
     struct controller_call call;
     bool under_way;
     bool has_holds;     /* a partition was held for its lost end at the last report */
     bool has_news;      /* there is more to report since the last request */
-    uint64_t warned_us; /* when warn_about_wait() last logged, or 0 if never */
+    uint64_t warned_us; /* when may_warn() last allowed a warning, or 0 if never */
 };
 
 /* ---- reporting to the controller ---- */
@@ -234,6 +235,7 @@ void reassignment_apply_free(struct core *c)
         controller_call_cancel(&r->call);
     }
     timer_wheel_cancel(&c->timers, &r->timer);
+    timer_wheel_cancel(&c->timers, &r->retry);
     arena_deinit(&r->arena);
     mem_free(r);
     c->partitions.reassigning = NULL;
@@ -285,12 +287,52 @@ static int wanted_of(const struct image_partition *now, struct replica_member *o
     return count;
 }
 
+/* True at most once a minute per core. */
+static bool may_warn(struct core *c)
+{
+    struct reassigning *r = reassigning_of(c);
+
+    if (r == NULL || (r->warned_us != 0 && c->now_us - r->warned_us < WARN_US)) {
+        return false;
+    }
+    r->warned_us = c->now_us;
+    return true;
+}
+
+static void retry_fired(struct timer *t)
+{
+    struct reassigning *r = CONTAINER_OF(t, struct reassigning, retry);
+
+    map_for_each(&r->core->partitions.by_key, link)
+    {
+        struct partition *p = CONTAINER_OF(link, struct partition, link);
+
+        if (p->reassigning && !replica_is_replicated(&p->replica)) {
+            reassignment_apply_continue(p);
+        }
+    }
+}
+
+/* An idle, unreplicated partition has no event that would repeat its change. */
+static void retry_later(struct core *c)
+{
+    struct reassigning *r = reassigning_of(c);
+
+    if (r != NULL && !timer_pending(&r->retry)) {
+        r->retry.fire = retry_fired;
+        core_timer(c, &r->retry, AGAIN_US);
+    }
+}
+
 /* Starts the membership change. Returns true if the members are already as wanted. */
 static bool change(struct partition *p, const struct replica_member *wanted, int count)
 {
     enum err e = replica_change(&p->replica, wanted, count);
 
-    if (e != OK && e != ERR_NOT_LEADER) {
+    if (e != OK && !replica_is_replicated(&p->replica)) {
+        retry_later(p->core);
+    }
+    if (e != OK && e != ERR_NOT_LEADER && may_warn(p->core)) {
         log_warn("cannot change the replicas of a partition",
                  "topic=%.*s partition=%d error=%s: %s", BYTES_ARG(p->topic), p->key.partition,
                  err_name(e), err_cause(e));
@@ -402,13 +444,9 @@ static void confirm_and_report(struct partition *p)
     }
 }
 
-/* Logs at most once a minute per core. */
 static void warn_about_wait(const struct partition *p)
 {
-    struct reassigning *r = reassigning_of(p->core);
-
-    if (r != NULL && (r->warned_us == 0 || p->core->now_us - r->warned_us >= WARN_US)) {
-        r->warned_us = p->core->now_us;
+    if (may_warn(p->core)) {
         log_warn("a reassignment waits, because all replicas that would remain are corrupt",
                  "topic=%.*s partition=%d: it continues when one is repaired, which needs the "
                  "other replicas to be up; otherwise reassign the partition again, with an "

@@ -209,7 +209,10 @@ void replica_sync(const struct replica *r, struct replica_lag lag, struct replic
  * loses leadership forgets the change, so call this again on the next leader.
  *
  * Returns ERR_USAGE if `wanted` has no voter or a duplicate, and ERR_LIMIT if there would be more than REPLICA_COUNT_MAX members,
- * counting those being removed. Can also fail with ERR_NOT_LEADER or ERR_NOMEM. */
+ * counting those being removed. Can also fail with ERR_NOT_LEADER or ERR_NOMEM.
+ *
+ * An unreplicated log whose disk refuses all writes returns the error of plog_state(). The caller must retry by itself, because no
+ * moved() follows the disk's recovery. If the disk fails after this call, the change is forgotten before the next moved(). */
 enum err replica_change(struct replica *r, const struct replica_member *wanted, int count);
 /* Fills `out` with the members recorded in the log, including those being removed. `out` needs room for REPLICA_COUNT_MAX. Returns
  * their number, or 0 if no leader has sent them yet. Sets *settled to true if this replica knows of no change in progress. */

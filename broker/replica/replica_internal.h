@@ -6,5 +6,6 @@
 
 /* Creates the replica's Raft group. The caller sets the members, node_count, was_alone and epoch; the rest is filled in here. */
 enum err replica_join(struct replica *r, struct raft_group_config *config);
-/* With r->awaited set: turns an unreplicated log into a Raft group. Does nothing until all its appends are durable. */
+/* With r->awaited set: turns an unreplicated log into a Raft group. Does nothing until all its appends are durable.
+ * After an error the change is forgotten, and the log stays unreplicated. */
 enum err replica_found_group(struct replica *r);

@@ -1,12 +1,15 @@
 /* broker/replica/replica_members.c: membership changes and leadership transfers, for replicated and unreplicated logs.
  *
  * UNREPLICATED  Such a log first refuses appends until all earlier ones are durable, and thus committed. Then it starts a Raft
- *               group as the only member, and the others join.
+ *               group as the only member, and the others join. That needs only Raft's internal entries, so it works on a full disk.
  * OWNER         The core it was opened on.
  */
 #include "base/mem.h"
 #include "broker/replica/replica_internal.h"
 #include "storage/plog_raft.h"
+#include "storage/reserve.h"
+
+enum { FOUNDING_BYTES = 4096 }; /* the vote, and the entries of the membership change */
 
 /* ---- from unreplicated to a Raft group ---- */
 
@@ -16,9 +19,20 @@ static void await_no_more(struct replica *r)
     r->awaited = NULL;
 }
 
+/* The replica stops serving until its vote is on disk. So a full disk needs space from its reserve, or the log could not be read. */
+static bool can_found_group(const struct replica *r)
+{
+    return plog_state(r->log) == OK ||
+           (plog_takes_internal_entries(r->log) && plog_borrow_reserve(r->log, FOUNDING_BYTES));
+}
+
 enum err replica_found_group(struct replica *r)
 {
-    if (plog_state(r->log) != OK || plog_durable_index(r->log) != plog_bound_last(r->log).index) {
+    if (!can_found_group(r)) {
+        await_no_more(r); /* no event reports the recovery of an idle log */
+        return fail(plog_state(r->log), "the log of the only replica cannot be written");
+    }
+    if (plog_durable_index(r->log) != plog_bound_last(r->log).index) {
         return OK;
     }
     struct raft_group_config config = {
