@@ -175,6 +175,13 @@ def an_unknown_outcome_is_reported(s):
               "a run in which the login does not time out")
 
 
+def a_lost_connection_is_not_taken_for_an_old_broker(s):
+    weir(s.node.at, "user", "key", "create", "keyed")
+    s.run_with("describe_access_keys", [disconnect], "user delete keyed --if-exists --yes", NO_SERVER)
+    assert "access keys are revoked" in s.run("user delete keyed --if-exists --yes")[1]
+    s.run_with("describe_sqs_queue", [disconnect], "share create sqs.jobs", NO_SERVER)
+
+
 def the_test_client_repeats_its_changes(s):
     with SaslClient(s.proxy.at) as client:
         client.plain("admin", "secret")
@@ -290,6 +297,7 @@ with setup.node:
     tests.test(a_change_that_was_lost_is_made_again, setup)
     tests.test(a_change_by_someone_else_is_no_success, setup)
     tests.test(an_unknown_outcome_is_reported, setup)
+    tests.test(a_lost_connection_is_not_taken_for_an_old_broker, setup)
     tests.test(the_test_client_repeats_its_changes, setup)
     tests.test(tokens_survive_a_failover, setup)
     tests.test(features_change_across_a_failover, setup)

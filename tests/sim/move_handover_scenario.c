@@ -11,7 +11,13 @@
 
 #define ARN "arn:aws:sqs:us-east-1:000000000000:"
 
-enum { LETTERS = 3, SETTLE_MS = 8000, HIDDEN_MS = 6 * 60 * 1000, SCRATCH_BYTES = 64 << 20 };
+enum {
+    LETTERS = 3,
+    FIRST_REQUESTS = 9, /* those with which a redrive finds its queues */
+    SETTLE_MS = 8000,
+    HIDDEN_MS = 6 * 60 * 1000,
+    SCRATCH_BYTES = 64 << 20,
+};
 
 struct handover {
     struct estate e;
@@ -159,6 +165,29 @@ SCENARIO(move_handover_from_an_interrupted_redrive_to_a_task, SIM_FEW_SEEDS)
 
     begin(&h, run);
     interrupt_redrive(&h);
+    (void)start_task(&h);
+    end(&h, LETTERS);
+}
+
+static void reset_once(void *handover, uint32_t request)
+{
+    const struct handover *h = handover;
+
+    if (request == 1 + h->e.run->seed % FIRST_REQUESTS) {
+        sim_net_reset(h->e.desk, h->e.primary->stage.brokers[0].machine);
+    }
+}
+
+/* A broker without SQS closes the connection too. The redrive must not take the dead-letter queue for a plain topic because of that. */
+SCENARIO(move_handover_from_a_redrive_that_lost_a_connection, SIM_FEW_SEEDS)
+{
+    struct handover h;
+
+    begin(&h, run);
+    (void)command_run(
+        &(struct command){
+            .machine = h.e.desk, .arena = run->arena, .on_request = reset_once, .context = &h},
+        "dlq redrive sqs.%s -b %s", h.queue, h.host);
     (void)start_task(&h);
     end(&h, LETTERS);
 }

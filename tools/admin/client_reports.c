@@ -37,6 +37,8 @@ static int append(struct cli *c, int32_t node, const struct describe_client_metr
                                         node, rs->left_out);
 }
 
+enum { REPORTS_FEATURE_LEVEL = 4 };
+
 /* Sets *is_old, and prints nothing, if the node does not know the request. */
 static int read_node(struct cli *c, int32_t node, struct bytes client, struct client_reports *out,
                      bool *is_old)
@@ -48,8 +50,9 @@ static int read_node(struct cli *c, int32_t node, struct bytes client, struct cl
     struct bytes what = arena_format(c->arena, "node %d", node);
     enum err e = client_do(c->client, &call, c->arena);
 
-    *is_old = client_is_relayed(c->client) ? e == ERR_UNSUPPORTED
-                                           : e != OK && client_was_dropped(c->client);
+    *is_old = client_is_relayed(c->client)
+                  ? e == ERR_UNSUPPORTED
+                  : e != OK && client_was_dropped_below(c->client, REPORTS_FEATURE_LEVEL);
     if (e != OK) {
         return *is_old ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, what));
     }

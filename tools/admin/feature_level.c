@@ -6,32 +6,21 @@
 
 #include "schema/api_versions.h"
 
-#define FEATURE_LEVEL_NAME BYTES("weir.feature.level")
-
 static enum err query(struct cli *c, int32_t broker, int *supported, int *out)
 {
     struct api_versions_request rq;
     struct api_versions_response rs;
     struct client_call call = {
         .broker = broker, .api = API_API_VERSIONS, .request = &rq, .response = &rs};
-    int level = 0; /* level 0 is not listed among the finalized features */
 
     api_versions_request_init(&rq);
     rq.client_software_name = BYTES("weir");
     rq.client_software_version = BYTES("1");
     TRY(client_do(c->client, &call, c->arena));
-    *supported = -1;
-    for (int32_t i = 0; i < rs.supported_features.len; i++) {
-        if (bytes_equal(rs.supported_features.at[i].name, FEATURE_LEVEL_NAME)) {
-            *supported = rs.supported_features.at[i].max_version;
-        }
-    }
-    for (int32_t i = 0; i < rs.finalized_features.len; i++) {
-        if (bytes_equal(rs.finalized_features.at[i].name, FEATURE_LEVEL_NAME)) {
-            level = rs.finalized_features.at[i].max_version_level;
-        }
-    }
-    *out = *supported >= 0 ? level : -1;
+    const struct client_levels levels = client_levels_of(&rs);
+
+    *supported = levels.supported;
+    *out = levels.supported >= 0 ? levels.finalized : -1;
     return OK;
 }
 

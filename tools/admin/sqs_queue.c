@@ -6,6 +6,8 @@
 
 #include "schema/alter_sqs_queue.h"
 
+enum { SQS_FEATURE_LEVEL = 4 };
+
 int sqs_queue_of_group(struct cli *c, struct bytes group, struct describe_sqs_queue_response *out)
 {
     const struct describe_sqs_queue_request rq = {.group_id = group};
@@ -22,8 +24,9 @@ int sqs_queue_of_group(struct cli *c, struct bytes group, struct describe_sqs_qu
 
     if (e != OK) {
         *out = (struct describe_sqs_queue_response){0};
-        return client_was_dropped(c->client) ? CLI_OK
-                                             : cli_fail_err(c, e, cli_cstr(c->arena, group));
+        return client_was_dropped_below(c->client, SQS_FEATURE_LEVEL)
+                   ? CLI_OK
+                   : cli_fail_err(c, e, cli_cstr(c->arena, group));
     }
     return out->error_code == KAFKA_NONE ? CLI_OK
                                          : cli_fail_kafka(c, group, out->error_code, BYTES_NULL);

@@ -94,8 +94,11 @@ struct client_call {
  * ERR_CLOSED: the connection broke or timed out (the next call reconnects);
  * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits, or the login failed; ERR_MALFORMED. */
 enum err client_do(struct client *c, struct client_call *call, struct arena *arena);
-/* Whether the broker closed the connection in place of a response to the latest client_do(), as it does for an unknown API. */
+/* Whether the broker closed the connection in place of a response to the latest client_do(), as it does for an unknown API.
+ * A crash looks the same, so use this only to word an error. */
 bool client_was_dropped(const struct client *c);
+/* Whether that may mean an unknown API, if every broker that supports this feature level knows the API. */
+bool client_was_dropped_below(const struct client *c, int level);
 /* The API of the latest client_do(). */
 int16_t client_last_api(const struct client *c);
 /* Whether the latest client_do() failed although its change may have been applied. */
@@ -105,6 +108,13 @@ bool client_may_have_changed(const struct client *c);
 enum err client_negotiate(struct client *c, int32_t broker, int16_t api, int16_t *out);
 /* The same version, to test for a feature. -1: the API is unsupported, or the broker is unreachable. */
 int16_t client_version(struct client *c, int32_t broker, int16_t api);
+
+struct api_versions_response;
+struct client_levels {
+    int supported; /* the broker's highest feature level; -1 if it reports none */
+    int finalized; /* the cluster's feature level; 0 if the broker reports none */
+};
+struct client_levels client_levels_of(const struct api_versions_response *rs);
 
 /* Whether client_metadata() lets the broker create a topic that is asked for by name; at first it does not. */
 void client_create_topics(struct client *c, bool yes);

@@ -96,6 +96,24 @@ static enum err exchange(struct client *c, struct client_connection *conn,
     return message_read(&r, arena, api->response, call->version, call->response);
 }
 
+struct client_levels client_levels_of(const struct api_versions_response *rs)
+{
+    const struct bytes name = BYTES("weir.feature.level");
+    struct client_levels levels = {.supported = -1};
+
+    for (int32_t i = 0; i < rs->supported_features.len; i++) {
+        if (bytes_equal(rs->supported_features.at[i].name, name)) {
+            levels.supported = rs->supported_features.at[i].max_version;
+        }
+    }
+    for (int32_t i = 0; i < rs->finalized_features.len; i++) {
+        if (bytes_equal(rs->finalized_features.at[i].name, name)) {
+            levels.finalized = rs->finalized_features.at[i].max_version_level;
+        }
+    }
+    return levels;
+}
+
 static void note_versions(struct client_connection *conn, const struct api_versions_response *rs)
 {
     for (int i = 0; i < API_KEYS_MAX; i++) {
@@ -108,6 +126,16 @@ static void note_versions(struct client_connection *conn, const struct api_versi
                                                          rs->api_keys.at[i].max_version};
         }
     }
+}
+
+/* A node that has not joined its cluster reports no level, so earlier answers still count. */
+static void note_levels(struct client *c, struct client_connection *conn,
+                        const struct api_versions_response *rs)
+{
+    const struct client_levels levels = client_levels_of(rs);
+
+    conn->level_max = MAX(conn->level_max, levels.supported);
+    c->cluster_level = MAX(c->cluster_level, levels.finalized);
 }
 
 /* Sends ApiVersions, and falls back to version 0 for an old broker. */
@@ -149,6 +177,7 @@ static enum err ask_versions(struct client *c, struct client_connection *conn)
     }
     if (e == OK) {
         note_versions(conn, &rs);
+        note_levels(c, conn, &rs);
     }
     arena_deinit(&arena);
     return e;
@@ -286,6 +315,7 @@ enum err client_send_once(struct client *c, struct client_call *call, struct are
     TRY(choose_version(conn, api, call->version_max, &call->version));
     enum err e = close_on_error(c, conn, exchange(c, conn, api, call, arena));
     c->was_dropped = e == ERR_CLOSED && conn->channel.peer_closed;
+    c->dropped_level = MAX(conn->level_max, c->cluster_level);
     conn->has_served = conn->has_served || (e == OK && api->key != API_API_VERSIONS);
     if (e == ERR_CLOSED && conn->channel.peer_closed && !conn->has_served &&
         c->setup.security.sasl == NULL) {
@@ -300,6 +330,11 @@ enum err client_send_once(struct client *c, struct client_call *call, struct are
 bool client_was_dropped(const struct client *c)
 {
     return c->was_dropped;
+}
+
+bool client_was_dropped_below(const struct client *c, int level)
+{
+    return c->was_dropped && c->dropped_level < level;
 }
 
 int16_t client_last_api(const struct client *c)

@@ -20,6 +20,7 @@ struct client_connection {
     struct channel channel;
     bool is_relayed; /* the versions came through the relay; the channel stays closed */
     bool has_served; /* the broker has answered a request other than ApiVersions */
+    int level_max;   /* the highest feature level that the broker has ever said it supports */
     struct version_range versions[API_KEYS_MAX];
 };
 
@@ -34,7 +35,9 @@ struct client {
     int32_t correlation_id;
     int16_t last_api;
     bool was_dropped;
-    bool creates; /* Metadata requests may create topics */
+    int dropped_level; /* the broker that dropped the request supports at least this feature level */
+    int cluster_level; /* the highest feature level that any broker has reported for the cluster */
+    bool creates;      /* Metadata requests may create topics */
     bool may_have_changed;
     /* The cluster id, if `weir cluster fork` made it; otherwise empty. Such a copy may still advertise the original's addresses, so
      * each broker must confirm the id. */

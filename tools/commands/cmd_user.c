@@ -229,6 +229,8 @@ int command_user_password(struct cli *c)
     return set_password(c, false);
 }
 
+enum { ACCESS_KEYS_FEATURE_LEVEL = 4 };
+
 /* Checks whether the user has access keys. A broker that does not support them closes the connection, which counts as no keys. */
 static int find_keys(struct cli *c, struct bytes name, bool *has_some)
 {
@@ -241,7 +243,9 @@ static int find_keys(struct cli *c, struct bytes name, bool *has_some)
     enum err e = client_do(c->client, &call, c->arena);
 
     if (e != OK) {
-        return client_was_dropped(c->client) ? CLI_OK : cli_fail_err(c, e, "list access keys");
+        return client_was_dropped_below(c->client, ACCESS_KEYS_FEATURE_LEVEL)
+                   ? CLI_OK
+                   : cli_fail_err(c, e, "list access keys");
     }
     for (int32_t i = 0; i < rs.keys.len; i++) {
         *has_some = *has_some || bytes_equal(rs.keys.at[i].user, name);
