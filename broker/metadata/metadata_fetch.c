@@ -344,6 +344,7 @@ static void chunks_served(struct core *c, struct core_job *job)
         wire_put_i32(&w, g->id.epoch);
         wire_put_u64(&w, g->size);
         response = buf_view(&g->piece);
+        metadata_snapshots_served(c->metadata->snapshots);
     }
     list_remove(&c->metadata->chunks_served, &g->link);
     peers_respond(c, g->request, response);

@@ -3,6 +3,8 @@
  * FLOW     A helper thread writes the image to a temporary file, fsyncs and renames it, and deletes snapshots older than the
  *          previous one. Then the log start advances to the end of the previous snapshot. A crash between any two steps leaves
  *          extra data, never too little.
+ * CATCH-UP The log start waits while another node fetches a snapshot. Under a high rate of changes, that snapshot would otherwise be
+ *          obsolete each time that it is loaded. The wait is limited, so that a node that never catches up cannot fill the disk.
  * STARTUP  Loads the newest snapshot, or the previous one if it is damaged, and then the log after it. A log that starts after
  *          offset 0 without a covering snapshot is rejected: topics would be missing, and their files would be deleted as orphans.
  * FAILURE  A failed snapshot is logged, and retried after the log has grown again. Nothing is deleted until then.
@@ -18,7 +20,12 @@
 
 #include <stdio.h>
 
-enum { SNAPSHOT_GROWTH_BYTES = 1 << 20, WHY_BYTES = 256 };
+enum {
+    SNAPSHOT_GROWTH_BYTES = 1 << 20,
+    WHY_BYTES = 256,
+    CATCH_UP_US = 5 * 1000 * 1000, /* for a node to load a snapshot, and get the log after it */
+    START_DELAY_US_MAX = 60 * 1000 * 1000,
+};
 
 struct metadata_snapshots {
     struct core *core;
@@ -27,6 +34,8 @@ struct metadata_snapshots {
     int64_t last;         /* end offset of the newest good snapshot, or 0 if there is none */
     uint64_t last_bytes;  /* size of that snapshot */
     uint64_t grown_bytes; /* log growth since that snapshot or the last attempt */
+    uint64_t served_us;   /* when another node last got a chunk; 0: never */
+    uint64_t advanced_us; /* when the log start last advanced; 0: never */
     bool held;
     bool needs_repair; /* returned by metadata_snapshots_need_repair() */
     /* The snapshot being written. now.image is NULL if there is none. */
@@ -66,6 +75,13 @@ static void write_one(struct env_job *job)
     }
 }
 
+/* See CATCH-UP above. */
+static bool start_must_wait(const struct metadata_snapshots *s)
+{
+    return s->served_us != 0 && s->core->now_us - s->served_us < CATCH_UP_US &&
+           s->advanced_us != 0 && s->core->now_us - s->advanced_us < START_DELAY_US_MAX;
+}
+
 /* Runs when the snapshot is written. The log start advances only to the previous snapshot, which is kept as a fallback. */
 static void written(struct core *c, struct core_job *job)
 {
@@ -80,7 +96,8 @@ static void written(struct core *c, struct core_job *job)
                  s->why);
         return;
     }
-    if (s->last > plog_start(s->log)) {
+    if (s->last > plog_start(s->log) && !start_must_wait(s)) {
+        s->advanced_us = c->now_us;
         (void)plog_start_set(s->log, s->last, &ticket); /* on failure, the next snapshot retries */
     }
     s->last = s->now.id.end_offset;
@@ -129,6 +146,11 @@ bool metadata_snapshots_hold(struct metadata_snapshots *s, bool on)
     }
     s->held = on;
     return true;
+}
+
+void metadata_snapshots_served(struct metadata_snapshots *s)
+{
+    s->served_us = s->core->now_us;
 }
 
 void metadata_snapshots_fetched(struct metadata_snapshots *s, struct metadata_snapshot_id id,

@@ -37,6 +37,8 @@ int64_t metadata_snapshots_last(const struct metadata_snapshots *s);
 uint64_t metadata_snapshots_stored_bytes(const struct metadata_snapshots *s);
 /* Suspends or resumes local snapshots around a fetch from another node. Returns false if a local one is being written. */
 bool metadata_snapshots_hold(struct metadata_snapshots *s, bool on);
+/* Call when another node has got a chunk of a snapshot. The log after that snapshot is then kept for a while. */
+void metadata_snapshots_served(struct metadata_snapshots *s);
 /* Records a fetched snapshot as this node's newest. */
 void metadata_snapshots_fetched(struct metadata_snapshots *s, struct metadata_snapshot_id id,
                                 uint64_t bytes);
