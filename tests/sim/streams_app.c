@@ -360,7 +360,11 @@ static void commit_answered(struct member *m, struct bytes body)
 
     ASSERT(offset_commit_response_read(&m->arena, body, COMMIT_VERSION, &rs) == OK);
     enum kafka_error e = rs.topics.at[0].partitions.at[0].error_code;
-    SCENARIO_CHECK(e == KAFKA_NONE || kafka_error_info(e)->retriable || !has_lease(m),
+    const bool lacks_memory =
+        e == KAFKA_INVALID_COMMIT_OFFSET_SIZE && m->app->options.may_lack_memory;
+
+    SCENARIO_CHECK(e == KAFKA_NONE || kafka_error_info(e)->retriable || !has_lease(m) ||
+                       lacks_memory,
                    "the commit of member %d in epoch %d gets %s", m->index, m->epoch,
                    kafka_error_info(e)->name);
 }

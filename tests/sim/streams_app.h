@@ -31,9 +31,10 @@ struct streams_app_options {
     struct sim *sim;
     uint64_t seed;
     int server_count;
-    int16_t replicas;   /* the replication factor of the internal topics */
-    int64_t session_ms; /* group.streams.session.timeout.ms */
-    const char *user;   /* NULL: no login */
+    int16_t replicas;     /* the replication factor of the internal topics */
+    int64_t session_ms;   /* group.streams.session.timeout.ms */
+    const char *user;     /* NULL: no login */
+    bool may_lack_memory; /* the brokers may refuse the first commit of a partition */
 };
 
 struct streams_app;

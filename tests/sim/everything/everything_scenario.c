@@ -93,6 +93,9 @@ static void end_trouble(struct world *w)
     nemesis_calm(w->nemesis);
     nemesis_free(w->nemesis);
     w->nemesis = NULL;
+    for (int i = 0; i < w->cluster.count; i++) {
+        WORLD_CALL(w, free_space, i); /* an earlier part's calm() may wait for every broker */
+    }
     WORLD_CALL(w, calm);
     WORLD_CALL(w, quiet);
 }

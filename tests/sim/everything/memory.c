@@ -25,21 +25,19 @@ enum {
 };
 
 struct memory {
-    bool floods;
     struct script_client *client;
     int group_count;
 };
 
 static void draw(struct world *w, void *state)
 {
-    struct memory *m = state;
-
-    m->floods = world_option(w, "offsets_flood", 10);
-    w->cluster.memory_bytes = (uint64_t)(m->floods || world_has(w, "crowds")
+    (void)state;
+    w->floods_memory = world_option(w, "offsets_flood", 10);
+    w->cluster.memory_bytes = (uint64_t)(w->floods_memory || world_has(w, "crowds")
                                              ? 48
                                              : world_pick(w, "memory_mib", 48, 64, 64, 128)) *
                               MIB;
-    if (m->floods) {
+    if (w->floods_memory) {
         world_setting(w, "offset.metadata.max.bytes", world_number(w, NOTE_BYTES));
     }
 }
@@ -73,7 +71,7 @@ static void set_up(struct world *w, void *state)
 {
     struct memory *m = state;
 
-    if (!m->floods) {
+    if (!w->floods_memory) {
         return;
     }
     m->client = world_client(w, "10.0.17.1", world_user(w, WORLD_ADMIN));
@@ -103,7 +101,7 @@ static void act(struct world *w, void *state)
 {
     struct memory *m = state;
 
-    if (m->floods && m->group_count < GROUPS_MAX) {
+    if (w->floods_memory && m->group_count < GROUPS_MAX) {
         add_group(w, m);
         if (m->group_count % GROUPS_PER_UNLOAD == 1) {
             unload_coordinators(w, world_any_broker(w));

@@ -39,12 +39,14 @@ static void act(struct world *w, void *state)
 
     if (s->app == NULL && world_is_up(w, broker) &&
         image_allows(node_core(w->cluster.brokers[broker].node, 0)->image, FEATURE_LEVEL_4)) {
-        s->app = streams_app_new(&(struct streams_app_options){.sim = w->sim,
-                                                               .seed = w->run->seed,
-                                                               .server_count = w->cluster.count,
-                                                               .replicas = (int16_t)w->replicas,
-                                                               .session_ms = s->session_ms,
-                                                               .user = world_user(w, WORLD_APP)});
+        s->app =
+            streams_app_new(&(struct streams_app_options){.sim = w->sim,
+                                                          .seed = w->run->seed,
+                                                          .server_count = w->cluster.count,
+                                                          .replicas = (int16_t)w->replicas,
+                                                          .session_ms = s->session_ms,
+                                                          .user = world_user(w, WORLD_APP),
+                                                          .may_lack_memory = w->floods_memory});
     }
 }
 

@@ -94,6 +94,7 @@ struct world {
     struct arena scratch; /* for requests, responses and strings; reset between calls of parts */
     /* A disk has lost data that may not be restored yet, so no other disk may lose any. */
     bool has_damage;
+    bool floods_memory;         /* a client fills the brokers' memory with offsets */
     int unanswered_acl_changes; /* ACL changes without a response, which may still take effect */
 
     /* Private to the scenario. */
