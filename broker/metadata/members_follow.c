@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/metadata/member_choice.h"
+#include "broker/metadata/metadata_members.h"
 #include "broker/replica/replica_progress.h"
 
 enum {
@@ -126,16 +127,10 @@ static int64_t other_response_ms(const struct metadata *m, uint64_t id, bool *is
 
 bool members_have_room(const struct core *core_0, int32_t node)
 {
-    struct replica_member now[REPLICA_COUNT_MAX];
-    bool settled;
-    int count = replica_members(&core_0->metadata->replica, now, &settled);
+    uint64_t members[REPLICA_COUNT_MAX];
 
-    for (int i = 0; i < count; i++) {
-        if (replica_node(now[i].id) == node) {
-            return true;
-        }
-    }
-    return count < member_count_max(core_0);
+    return metadata_has_member(core_0, node) ||
+           metadata_members(core_0, members) < member_count_max(core_0);
 }
 
 static void grant_if_silent(const struct metadata *m, struct metadata_join_request *a)
