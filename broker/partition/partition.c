@@ -186,7 +186,7 @@ static bool is_initial(const struct image_partition *p, int32_t at)
 }
 
 /* Sets this replica's id, and the initial members. The first completed reassignment raises the leader epoch. After that, a replica
- * without a log waits for its leader. */
+ * without a log waits for its leader. A cancelled one raises it too, so a sole replica may then still be unreplicated. */
 static void name_replicas(const struct core *c, const struct image_partition *p,
                           struct replica_config *out, uint64_t members[RAFT_MEMBER_MAX])
 {
@@ -199,6 +199,10 @@ static void name_replicas(const struct core *c, const struct image_partition *p,
             members[out->member_count++] = replica_id_make(p->replicas[i], 0);
         }
     }
+    const int32_t sole = provisional_sole_original(p);
+
+    out->is_sole_original = !out->is_new && sole >= 0 && image_replica_id(p, sole) == out->id &&
+                            !image_replica_joins(p, sole) && p->takeover.forced_term == 0;
     if (!out->has_others) { /* whatever its name is: no other has the log */
         members[0] = out->id;
         out->member_count = 1;

@@ -227,6 +227,10 @@ static enum err become_replica(struct raft_group *g)
     int32_t newest = MAX(plog_bound_last(g->log).term, g->config.epoch);
 
     TRY(name_members(g, newest == 0 ? FIRST_TERM : newest + 1));
+    /* After a crash, a saved term without that entry would leave a former sole replica waiting for a leader for ever. */
+    if (g->config.was_alone && plog_durable_index(g->log) != plog_bound_last(g->log).index) {
+        return OK;
+    }
     g->term = MAX(g->term, (uint32_t)MAX(plog_bound_last(g->log).term, newest));
     TRY(raft_group_save_hard_state(g, &g->note_ticket));
     g->first_given = g->first != NULL;

@@ -97,6 +97,8 @@ struct replica_config {
     int node_count; /* number of replicas according to the metadata; used if the log has lost its membership */
     /* With no `members`: the log is replicated, and waits for a leader or for replica_found(). */
     bool has_others;
+    /* With `has_others`: a reassignment adds all the others. An intact log that they have not joined yet opens unreplicated. */
+    bool is_sole_original;
 
     bool
         persists_commit; /* replica_committed() never goes back after a restart (see raft_group.h) */

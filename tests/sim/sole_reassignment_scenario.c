@@ -121,13 +121,18 @@ static void fill_disk(struct disks *d, uint64_t free_bytes)
                    "the disk is not full");
 }
 
-static void break_journal(struct disks *d)
+static void plan_journal_fault(struct disks *d)
 {
     sim_disk_fault_add(d->a[0], &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
                                                          .path_part = "/journal/",
                                                          .nth = 1,
                                                          .for_ever = true,
                                                          .err = ERR_NOSPACE});
+}
+
+static void break_journal(struct disks *d)
+{
+    plan_journal_fault(d);
     SCENARIO_CHECK(disks_write_to(d, 0, FILLER, 0).error != KAFKA_NONE, "the journal works");
 }
 
@@ -158,6 +163,41 @@ SCENARIO(a_reassignment_continues_when_the_disk_of_a_sole_replica_recovers, SIM_
     SCENARIO_CHECK(count_records(&d) >= RECORDS, "the partition cannot be read");
     sim_disk_faults_clear(d.a[0]);
     sim_disk_capacity_set(d.a[0], sim_profile_of(run->sim)->capacity_bytes);
+    await_assignment(&d, &t);
+    check_records(&d);
+}
+
+static void restart_broker_0(struct disks *d)
+{
+    sim_node_kill(d->stage.brokers[0].machine);
+    cluster_stage_down(&d->stage, 0);
+    sim_disk_faults_clear(d->a[0]);
+    (void)sim_node_restart(d->stage.brokers[0].machine);
+    SCENARIO_CHECK(cluster_stage_up(&d->stage, 0), "the broker does not start");
+    script_sleep(d->client, SETTLE_US);
+}
+
+/* A cancelled reassignment raises the leader epoch in the metadata, although the log may never have been replicated.
+ * Without `cancelled`, the first failed write is the one that starts the Raft group. */
+SCENARIO(a_reassignment_continues_after_a_crash_of_the_sole_replica, SIM_FEW_SEEDS)
+{
+    const struct script_topic original = {TOPIC, 1, {0}, 1, {NULL}};
+    struct disks d = disks_of(run);
+
+    create_topic(&d, false);
+    if (draw_option(run, "cancelled", 50)) {
+        break_journal(&d);
+        (void)reassign(&d, 1);
+        script_reassign(d.client, &original);
+        await_assignment(&d, &original);
+    } else {
+        script_sleep(d.client, SETTLE_US);
+        plan_journal_fault(&d);
+    }
+    const struct script_topic t = reassign(&d, (int32_t)draw_pick(run, "first", 0, 1));
+
+    script_sleep(d.client, draw_below(run, "crash_us", (uint64_t)10 * SETTLE_US));
+    restart_broker_0(&d);
     await_assignment(&d, &t);
     check_records(&d);
 }
