@@ -179,7 +179,18 @@ def a_lost_connection_is_not_taken_for_an_old_broker(s):
     weir(s.node.at, "user", "key", "create", "keyed")
     s.run_with("describe_access_keys", [disconnect], "user delete keyed --if-exists --yes", NO_SERVER)
     assert "access keys are revoked" in s.run("user delete keyed --if-exists --yes")[1]
-    s.run_with("describe_sqs_queue", [disconnect], "share create sqs.jobs", NO_SERVER)
+    s.run_with("describe_sqs_queue", [disconnect], "share create sqs.jobs jobs", NO_SERVER)
+
+
+def a_lost_response_skips_no_check(s):
+    spec = pathlib.Path(s.node.data, "spec.yaml")
+    spec.write_text("topics:\n  - name: applied\n...\n", encoding="utf-8")
+    s.run("topic create applied")
+    assert "which topics" in s.run_with("describe_sqs_queue", [disconnect], f"apply {spec}", NO_SERVER)[1]
+    s.run("topic delete applied --yes")
+    for earlier in 1, 2:  # the first request only looks for topics that have lost their link
+        steps = [lambda _, forward: forward()] * earlier + [disconnect]
+        assert "whether the failover is safe" in s.run_with("describe_links", steps, "link failover dr --yes", NO_SERVER)[1]
 
 
 def the_test_client_repeats_its_changes(s):
@@ -298,6 +309,7 @@ with setup.node:
     tests.test(a_change_by_someone_else_is_no_success, setup)
     tests.test(an_unknown_outcome_is_reported, setup)
     tests.test(a_lost_connection_is_not_taken_for_an_old_broker, setup)
+    tests.test(a_lost_response_skips_no_check, setup)
     tests.test(the_test_client_repeats_its_changes, setup)
     tests.test(tokens_survive_a_failover, setup)
     tests.test(features_change_across_a_failover, setup)

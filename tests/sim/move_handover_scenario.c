@@ -13,7 +13,8 @@
 
 enum {
     LETTERS = 3,
-    FIRST_REQUESTS = 9, /* those with which a redrive finds its queues */
+    REQUESTS_MAX = 23, /* of one redrive */
+    RESPONSE_US = 200 * 1000,
     SETTLE_MS = 8000,
     HIDDEN_MS = 6 * 60 * 1000,
     SCRATCH_BYTES = 64 << 20,
@@ -169,25 +170,37 @@ SCENARIO(move_handover_from_an_interrupted_redrive_to_a_task, SIM_FEW_SEEDS)
     end(&h, LETTERS);
 }
 
-static void reset_once(void *handover, uint32_t request)
+static void reset_and_heal(void *handover)
 {
     const struct handover *h = handover;
 
-    if (request == 1 + h->e.run->seed % FIRST_REQUESTS) {
-        sim_net_reset(h->e.desk, h->e.primary->stage.brokers[0].machine);
+    sim_net_reset(h->e.desk, h->e.primary->stage.brokers[0].machine);
+    sim_net_heal_all(h->e.sim);
+}
+
+static void lose_one_response(void *handover, uint32_t request)
+{
+    struct handover *h = handover;
+
+    if (request == 1 + h->e.run->seed % REQUESTS_MAX) {
+        sim_net_cut(h->e.primary->stage.brokers[0].machine, h->e.desk);
+        (void)sim_after(h->e.sim, RESPONSE_US, reset_and_heal, h);
     }
 }
 
-/* A broker without SQS closes the connection too. The redrive must not take the dead-letter queue for a plain topic because of that. */
+/* A broker without SQS closes the connection too. The redrive must not take the dead-letter queue for a plain topic because of that,
+ * nor for empty because its own receive has hidden the messages. */
 SCENARIO(move_handover_from_a_redrive_that_lost_a_connection, SIM_FEW_SEEDS)
 {
     struct handover h;
 
     begin(&h, run);
-    (void)command_run(
-        &(struct command){
-            .machine = h.e.desk, .arena = run->arena, .on_request = reset_once, .context = &h},
-        "dlq redrive sqs.%s -b %s", h.queue, h.host);
+    const struct command how = {
+        .machine = h.e.desk, .arena = run->arena, .on_request = lose_one_response, .context = &h};
+    const int status = command_run(&how, "dlq redrive sqs.%s -b %s", h.queue, h.host).status;
+
+    SCENARIO_CHECK(status != 0 || copy_count(&h) == LETTERS, "the redrive succeeds too early");
+    estate_sleep(&h.e, HIDDEN_MS);
     (void)start_task(&h);
     end(&h, LETTERS);
 }

@@ -230,13 +230,16 @@ static enum err skip_gap(void *context, int32_t partition, int64_t first, int64_
     return OK;
 }
 
+/* The attempt id lets a repeated request get the messages that a lost response has hidden. */
 static int receive(struct mover *m)
 {
-    const struct queue_receive_request rq = {.topic_id = m->job->letters->topic.topic_id,
-                                             .partition = m->partition.index,
-                                             .messages_max = RECEIVE_MESSAGES,
-                                             .hide_ms = HIDE_MS,
-                                             .attempt_id = BYTES("")};
+    const uint64_t attempt = env_random(m->cli->env);
+    const struct queue_receive_request rq = {
+        .topic_id = m->job->letters->topic.topic_id,
+        .partition = m->partition.index,
+        .messages_max = RECEIVE_MESSAGES,
+        .hide_ms = HIDE_MS,
+        .attempt_id = {(const uint8_t *)&attempt, sizeof(attempt)}};
     const struct share_records_reader reader = {m->compression, &m->unpacked, take, skip_gap, m};
     struct queue_receive_response rs = {0};
     struct client_call call = {.api = API_QUEUE_RECEIVE, .request = &rq, .response = &rs};

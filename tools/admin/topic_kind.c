@@ -18,12 +18,13 @@ struct topic_kind *topic_kinds_by_name(struct cli *c, struct string_array names,
     int32_t step = with_details ? 1 : TOPICS_PER_REQUEST;
     int level = -1;
 
-    if (all == NULL || names.len == 0 ||
-        feature_level_of_broker(c, CLIENT_ANY_BROKER, &level) != OK ||
-        level < KINDS_FEATURE_LEVEL) {
+    if (all == NULL || names.len == 0) {
         return all;
     }
-    for (int32_t first = 0; first < names.len; first += step) {
+    bool has_failed = feature_level_of_broker(c, CLIENT_ANY_BROKER, &level) != OK;
+
+    for (int32_t first = 0; !has_failed && level >= KINDS_FEATURE_LEVEL && first < names.len;
+         first += step) {
         const struct describe_sqs_queue_request rq = {
             .group_id = BYTES(""),
             .topics = {names.at + first, MIN(step, names.len - first)},
@@ -35,12 +36,13 @@ struct topic_kind *topic_kinds_by_name(struct cli *c, struct string_array names,
                                    .response = &rs,
                                    .changes_nothing = true};
 
-        if (client_do(c->client, &call, c->arena) != OK || rs.topics.len != rq.topics.len) {
-            break;
-        }
-        for (int32_t i = 0; i < rs.topics.len; i++) {
+        has_failed = client_do(c->client, &call, c->arena) != OK || rs.topics.len != rq.topics.len;
+        for (int32_t i = 0; !has_failed && i < rs.topics.len; i++) {
             all[first + i].facts = rs.topics.at[i];
         }
+    }
+    for (int32_t i = 0; i < names.len; i++) {
+        all[i].has_failed = has_failed && !all[i].facts.is_known;
     }
     return all;
 }

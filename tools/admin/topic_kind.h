@@ -15,7 +15,9 @@ struct topic_kind {
     struct describe_sqs_queue_response_topic facts;
     enum topic_condition condition; /* of tiering, mirroring and queues, not of replicas */
     struct bytes problem;           /* null with TOPIC_OK */
-    int64_t remote_bytes;           /* -1: unknown, or not tiered */
+    bool
+        has_failed; /* the facts are unknown because a request failed, and not because the broker is old */
+    int64_t remote_bytes; /* -1: unknown, or not tiered */
 };
 
 /* Returns one entry for each name, without a condition or a size. NULL if out of memory. Details need a request for each topic. */

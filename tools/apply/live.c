@@ -90,6 +90,11 @@ int live_load_topics(struct cli *c, struct live *live)
         topic.will_be_plain = (kinds[i].facts.is_mirror || kinds[i].facts.is_restoring) &&
                               !kinds[i].facts.is_sqs && kinds[i].facts.sns_topic.len == 0;
         CLI_TRY(cli_check_kafka(c, t->name, t->error_code, BYTES_NULL));
+        if (kinds[i].has_failed) {
+            return cli_fail(c, CLI_NO_SERVER,
+                            "the broker did not say which topics a link, a restore or SQS "
+                            "manages; run the command again");
+        }
         for (int32_t k = 0; k < t->partitions.len; k++) {
             if (t->partitions.at[k].partition_index == 0) {
                 topic.replicas = t->partitions.at[k].replica_nodes.len;

@@ -150,8 +150,11 @@ int link_check_expiring_jobs(struct cli *c)
 {
     struct describe_links_response rs;
 
-    if (cli_has(c, CLI_OPT_FORCE) || link_query(c, c->arena, c->arguments[0], true, &rs) != OK ||
-        rs.links.len != 1 || link_skips(rs.links.at->skipped_steps, "queue-check") ||
+    if (cli_has(c, CLI_OPT_FORCE)) {
+        return CLI_OK;
+    }
+    CLI_TRY(link_query_for_check(c, &rs));
+    if (rs.links.len != 1 || link_skips(rs.links.at->skipped_steps, "queue-check") ||
         link_skips(rs.links.at->skipped_steps, "offsets")) {
         return CLI_OK;
     }

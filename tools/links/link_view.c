@@ -148,6 +148,22 @@ enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool 
     return OK;
 }
 
+int link_query_for_check(struct cli *c, struct describe_links_response *out)
+{
+    const enum err e = link_query(c, c->arena, c->arguments[0], true, out);
+
+    if (e == OK) {
+        return CLI_OK;
+    }
+    out->links.len = 0;
+    return cli_has(c, CLI_OPT_FORCE)
+               ? CLI_OK
+               : cli_fail(c, CLI_NO_SERVER,
+                          "cannot check whether the failover is safe: %s\n"
+                          "  run the command again, or skip the checks with --force",
+                          err_reason());
+}
+
 bool link_exists(struct cli *c)
 {
     struct describe_links_response rs;

@@ -24,6 +24,9 @@ int link_connect(struct cli *c);
 /* Describes one link, or all if `name` is null. Prints nothing. A refusal is in out->error_code. */
 enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool with_status,
                     struct describe_links_response *out);
+/* Describes the command's link, with its status, for a check before a failover. Returns an exit code. Fails if there is no response,
+ * unless --force is given. *out has no link then, or if the link does not exist. */
+int link_query_for_check(struct cli *c, struct describe_links_response *out);
 /* Returns true if the link named by the command's first argument exists. */
 bool link_exists(struct cli *c);
 /* Waits until the broker knows a link that was just created, so that the next request finds it. */

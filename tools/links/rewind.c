@@ -114,8 +114,11 @@ int rewind_await_applied(struct cli *c, int64_t *revision)
     struct describe_links_response rs;
 
     *revision = 0;
-    if (c->argument_count > 1 || link_query(c, c->arena, c->arguments[0], true, &rs) != OK ||
-        rs.links.len != 1 || rs.links.at[0].checkpoint_revision == 0) {
+    if (c->argument_count > 1) {
+        return CLI_OK;
+    }
+    CLI_TRY(link_query_for_check(c, &rs));
+    if (rs.links.len != 1 || rs.links.at[0].checkpoint_revision == 0) {
         return CLI_OK;
     }
     print_checkpoint_notes(c, &rs.links.at[0]);

@@ -55,7 +55,8 @@ int link_check_uncommitted_groups(struct cli *c)
 {
     struct describe_links_response rs;
 
-    if (link_query(c, c->arena, c->arguments[0], true, &rs) != OK || rs.links.len != 1) {
+    CLI_TRY(link_query_for_check(c, &rs));
+    if (rs.links.len != 1) {
         return CLI_OK;
     }
     struct describe_links_response_link *link = rs.links.at;
