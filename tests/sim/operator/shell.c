@@ -6,6 +6,8 @@
 
 #include "tools/cli/cli.h"
 
+#define SNAPSHOTS_OF "has snapshots of cluster "
+
 enum {
     RETRY_MS = 500,
     INTERRUPTIONS_MAX = 3,
@@ -30,11 +32,13 @@ static int occurrences(const char *text, const char *word)
     return count;
 }
 
-/* `weir remote restore` has done all that it can if it only names what it never brings back. */
+/* `weir remote restore` has done all that it can if it only names what the store never had. model_check() finds a topic
+ * that was uploaded and is missing. */
 static bool has_succeeded(struct command_result r)
 {
-    const int lost =
-        occurrences(r.out, "which was not tiered") + occurrences(r.out, "\ncluster link ");
+    const int lost = occurrences(r.out, "which was not tiered") +
+                     occurrences(r.out, "whose folder is not in the store") +
+                     occurrences(r.out, "\ncluster link ");
 
     return r.status == CLI_OK ||
            (r.status == CLI_PARTLY && lost > 0 && lost == occurrences(r.out, "refused") &&
@@ -76,6 +80,12 @@ static const char *repeat(struct estate *e, const struct site *s, const char *li
             const char *last = strrchr(r.err, '=') + 1;
 
             line = estate_text(e, "%s --from=%.*s", line, (int)strcspn(last, "\n"), last);
+        }
+        /* The cluster was lost before its first upload, so only its snapshots can be restored. */
+        if (strstr(r.err, "no topic to restore") != NULL && strstr(r.err, SNAPSHOTS_OF) != NULL) {
+            const char *name = strstr(r.err, SNAPSHOTS_OF) + strlen(SNAPSHOTS_OF);
+
+            line = estate_text(e, "%s --from=%.*s", line, (int)strcspn(name, ";"), name);
         }
         SCENARIO_CHECK(sim_now(e->sim) < end_us,
                        "weir %s keeps failing on cluster %d with status %d:\n%s%s%s", line,
