@@ -171,7 +171,6 @@ static void restart_broker_0(struct disks *d)
 {
     sim_node_kill(d->stage.brokers[0].machine);
     cluster_stage_down(&d->stage, 0);
-    sim_disk_faults_clear(d->a[0]);
     (void)sim_node_restart(d->stage.brokers[0].machine);
     SCENARIO_CHECK(cluster_stage_up(&d->stage, 0), "the broker does not start");
     script_sleep(d->client, SETTLE_US);
@@ -197,7 +196,10 @@ SCENARIO(a_reassignment_continues_after_a_crash_of_the_sole_replica, SIM_FEW_SEE
     const struct script_topic t = reassign(&d, (int32_t)draw_pick(run, "first", 0, 1));
 
     script_sleep(d.client, draw_below(run, "crash_us", (uint64_t)10 * SETTLE_US));
-    restart_broker_0(&d);
+    sim_disk_faults_clear(d.a[0]);
+    if (draw_option(run, "crash", 75)) {
+        restart_broker_0(&d);
+    }
     await_assignment(&d, &t);
     check_records(&d);
 }
