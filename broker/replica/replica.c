@@ -18,7 +18,6 @@
 #include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/replica/copy_nonce.h"
-#include "broker/replica/raft_wire.h"
 #include "broker/replica/replica_internal.h"
 #include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
@@ -128,26 +127,6 @@ static bool is_alone(const struct replica_config *config)
                : config->member_count == 1 && config->members[0] == config->id;
 }
 
-/* True if the log proves that no other replica has ever got its records, because it has lost nothing and names no other member.
- * A log on an adopted disk proves nothing: it may be an older copy. */
-static bool was_never_shared(const struct replica *r)
-{
-    const struct directories *all = r->core->node->directories;
-    struct plog_entry_note newest[2];
-    struct raft_configuration members;
-
-    if ((all != NULL && all->adoption != 0) || plog_note_lost(r->log) ||
-        plog_end_was_lost(r->log) || plog_end_is_hidden(r->log) || plog_file_was_lost(r->log) ||
-        !plog_is_known(r->log)) {
-        return false;
-    }
-    const int count = plog_configurations(r->log, newest);
-
-    return count == 0 ||
-           (count == 1 && raft_wire_read_configuration(newest[0].payload, &members) == OK &&
-            members.count == 1 && members.members[0].replica_id == r->id);
-}
-
 /* True if a reassignment has moved the partition here, but this directory has nothing of it. */
 static bool misses_copy(const struct replica *r)
 {
@@ -192,7 +171,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
             return OK;
         }
     } else if (plog_note(r->log).len == 0 &&
-               (is_alone(config) || (config->is_sole_original && was_never_shared(r)))) {
+               (is_alone(config) || (config->is_sole_original && replica_was_never_shared(r)))) {
         if (misses_copy(r)) {
             log_error(
                 "a partition was moved to this node, but its data is missing, so it stays offline",

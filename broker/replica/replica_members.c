@@ -5,6 +5,9 @@
  * OWNER         The core it was opened on.
  */
 #include "base/mem.h"
+#include "broker/core/directories.h"
+#include "broker/core/node.h"
+#include "broker/replica/raft_wire.h"
 #include "broker/replica/replica_internal.h"
 #include "storage/plog_raft.h"
 #include "storage/reserve.h"
@@ -12,6 +15,24 @@
 enum { FOUNDING_BYTES = 4096 }; /* the vote, and the entries of the membership change */
 
 /* ---- from unreplicated to a Raft group ---- */
+
+bool replica_was_never_shared(const struct replica *r)
+{
+    const struct directories *all = r->core->node->directories;
+    struct plog_entry_note newest[2];
+    struct raft_configuration members;
+
+    if ((all != NULL && all->adoption != 0) || plog_note_lost(r->log) ||
+        plog_end_was_lost(r->log) || plog_end_is_hidden(r->log) || plog_file_was_lost(r->log) ||
+        !plog_is_known(r->log)) {
+        return false;
+    }
+    const int count = plog_configurations(r->log, newest);
+
+    return count == 0 ||
+           (count == 1 && raft_wire_read_configuration(newest[0].payload, &members) == OK &&
+            members.count == 1 && members.members[0].replica_id == r->id);
+}
 
 static void await_no_more(struct replica *r)
 {

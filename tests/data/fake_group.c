@@ -35,6 +35,12 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
     UNREACHABLE();
 }
 
+bool replica_was_never_shared(const struct replica *r)
+{
+    (void)r;
+    UNREACHABLE();
+}
+
 void raft_group_free(struct raft_group *g)
 {
     ASSERT(g == NULL);
