@@ -134,7 +134,8 @@ static void keep_text(struct client *c, struct bytes text)
     ASSERT(bytes_to_cstr(text, c->text, sizeof(c->text)) == OK);
 }
 
-/* Any error may occur during the setup. A broker may also see the new feature level late, and rights may be revoked. */
+/* Any error may occur during the setup. A broker may also see the new feature level late, and rights may be revoked.
+ * A publisher is throttled if producer state fits neither in memory nor on a full disk. */
 static void end_request(struct client *c)
 {
     void (*succeeded)(struct client *) = c->succeeded;
@@ -144,7 +145,7 @@ static void end_request(struct client *c)
              BYTES_ARG(c->link.body));
     SCENARIO_CHECK((status != 400 && status != 404) || !c->all->is_set_up ||
                        response_has(c, "feature level") || response_has(c, "already a task") ||
-                       response_has(c, "Only active tasks"),
+                       response_has(c, "Only active tasks") || response_has(c, "<Code>Throttling<"),
                    "client %d got status %d: %.*s", c->role, status, BYTES_ARG(c->link.body));
     c->succeeded = NULL;
     c->wake_us = now_us(c) + (status == HTTP_OK ? 0 : RETRY_US);
