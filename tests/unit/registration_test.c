@@ -33,9 +33,11 @@ TEST(brokers_register_once_for_each_process)
     (void)sim_node_restart(p->at[FIRST].machine);
     node_up(p, FIRST);
     meet(p, FIRST);
-    sim_run_for(p->sim, SECOND_US);
-    name_controller_again(p, FIRST);
-    sim_run_for(p->sim, 4 * SECOND_US);
+    /* The node's own metadata log holds elections, and stops the node once it meets the controller's log. */
+    for (int i = 0; i < 500 && broker_at(p, FIRST)->epoch == epoch; i++) {
+        name_controller_again(p, FIRST);
+        sim_run_for(p->sim, SECOND_US / 100);
+    }
     CHECK(broker_at(p, FIRST)->epoch > epoch);
     CHECK(!broker_at(p, FIRST)->fenced);
     place_free(p);
