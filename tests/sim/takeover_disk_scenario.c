@@ -22,6 +22,8 @@ enum {
 /* Stalls of networks and disks would cause takeovers of their own. */
 static void set_pair_stage(struct cluster_stage *s, struct scenario_run *run)
 {
+    /* The balancer would move a corrupt replica away while the scenario waits for its repair. */
+    static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
     struct sim_profile p = *sim_profile_of(run->sim);
 
     p.tail_ppm = p.slow_ppm = 0;
@@ -29,6 +31,7 @@ static void set_pair_stage(struct cluster_stage *s, struct scenario_run *run)
     *s = (struct cluster_stage){.run = run,
                                 .count = BROKERS,
                                 .replicas = 2,
+                                .settings = settings,
                                 .pause_us_max = PAUSE_US_MAX,
                                 .value_bytes_max = VALUE_BYTES_MAX};
     cluster_stage_set(s);
