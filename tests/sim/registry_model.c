@@ -12,6 +12,7 @@
 #include "tests/sim/script_client.h"
 
 enum {
+    REGISTRY_FULL = 42209, /* the error code; a long run can fill a small broker */
     CLIENTS = 3,
     SHARED_SUBJECTS = 2,
     FIELDS = 3,
@@ -258,6 +259,7 @@ static bool is_allowed_refusal(const struct client *c, const struct registry_req
     return rs->status >= 500 || (rs->status == 404 && is_read && c->entry->may_be_gone) ||
            (rs->status == 409 && c->step == REGISTER && c->entry->shared >= 0) ||
            (rs->status == 422 && c->step == REUSE_ID) ||
+           (rs->status == 422 && number_after(rs->body, "\"error_code\":") == REGISTRY_FULL) ||
            (rs->status == 422 && !c->registry_existed); /* the feature level may be too low */
 }
 
