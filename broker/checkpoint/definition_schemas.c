@@ -131,6 +131,6 @@ bool definition_select_context(struct definitions_merge *m, struct merge_entry *
                                  *key = removal_of(m, e, e->definition.type);
 
     e->name = key->name = r->name;
-    return !bytes_equal(r->name, SCHEMA_IDS_CURSOR) &&
+    return !schema_context_is_hidden(r->name) &&
            r->highest_id > schema_store_highest_id(image_schemas(m->image), r->name);
 }

@@ -6,7 +6,12 @@
  */
 #include "broker/image/schema_ids.h"
 
+#define SCHEMA_IDS_CURSOR BYTES("id-range")
+#define REMOVED_VERSIONS  BYTES("removed-versions")
+
 enum {
+    REMOVED_VERSIONS_MAX =
+        SCHEMA_RANGES_START - 1, /* so that the count is not taken for an id of a range */
     BLOCK_IDS = 1 << 16,
     SPREAD_PART = 64, /* the possible starts of a range are spread over 1/64 of the remaining ids */
     /* 1/2048 of the remaining ids is left for a registry that counts up from the highest id. */
@@ -15,6 +20,28 @@ enum {
     /* An import of a higher id would leave no room above it, so ranges do not try to stay above such an id. */
     FOLLOWED_ID_MAX = 2000 * 1000 * 1000,
 };
+
+bool schema_context_is_hidden(struct bytes name)
+{
+    return bytes_equal(name, SCHEMA_IDS_CURSOR) || bytes_equal(name, REMOVED_VERSIONS);
+}
+
+int32_t schema_versions_ever(const struct schema_store *s)
+{
+    return schema_store_version_count(s) +
+           MIN(schema_store_highest_id(s, REMOVED_VERSIONS), (int32_t)REMOVED_VERSIONS_MAX);
+}
+
+struct schema_change schema_versions_count_removed(const struct schema_store *s, int32_t count)
+{
+    const int64_t total = (int64_t)schema_store_highest_id(s, REMOVED_VERSIONS) + count;
+
+    return (struct schema_change){
+        .kind = SCHEMA_CONTEXT_PUT,
+        .context = {.name = REMOVED_VERSIONS,
+                    .highest_id = (int32_t)MIN(total, (int64_t)REMOVED_VERSIONS_MAX),
+                    .is_deleted = true}};
+}
 
 static int32_t cursor_of(const struct schema_store *s)
 {

@@ -17,8 +17,14 @@
 #include "broker/image/schema_store.h"
 #include "protocol/registry/schema_id_range.h"
 
-/* The name of the hidden context that stores the last assigned id. It belongs to one cluster, and must not be copied to another. */
-#define SCHEMA_IDS_CURSOR BYTES("id-range")
+/* True for the contexts that store the last assigned id and the count of removed versions. They belong to one cluster, and must not be
+ * copied to another. */
+bool schema_context_is_hidden(struct bytes name);
+
+/* The number of versions, plus the count of removed ones. It never falls, so a lower number means older metadata. */
+int32_t schema_versions_ever(const struct schema_store *s);
+/* The change that counts `count` more versions as removed. */
+struct schema_change schema_versions_count_removed(const struct schema_store *s, int32_t count);
 
 /* True once the cluster takes its ids from a range, or if the context has ids from another cluster's range. */
 bool schema_ids_need_range(const struct schema_store *s, struct bytes context);

@@ -36,6 +36,7 @@
 #include "broker/metadata/metadata_memory.h"
 #include "broker/metadata/metadata_rebuild.h"
 #include "broker/metadata/remote_folder_records.h"
+#include "broker/metadata/schema_records.h"
 #include "broker/metadata/used_names.h"
 #include "broker/peers/peer_history.h"
 #include "broker/replica/replica_id.h"
@@ -254,6 +255,7 @@ static enum err decide_and_commit(struct metadata *m, struct metadata_change *c)
     }
     if (e == OK && metadata_writer_record_count(&m->writer) > 0) {
         metadata_level_add_initial(m);
+        metadata_count_removed_versions(m);
         e = commit(m);
     }
     metadata_writer_drop(&m->writer);

@@ -4,6 +4,7 @@
  */
 #include "broker/metadata/schema_records.h"
 
+#include "broker/image/schema_ids.h"
 #include "broker/metadata/metadata_internal.h"
 
 static struct schema_record schema_to_record(const struct stored_schema *s, struct arena *arena)
@@ -64,6 +65,20 @@ const struct message_info *schema_change_to_record(const struct schema_change *c
                                                   .highest_id = change->context.highest_id,
                                                   .deleted = change->context.is_deleted};
     return &schema_context_record_message;
+}
+
+void metadata_count_removed_versions(struct metadata *m)
+{
+    const struct schema_store *now =
+        image_schemas(image_edit_image(metadata_writer_edit(&m->writer)));
+    const int32_t removed =
+        schema_versions_ever(image_schemas(metadata_draft(m))) - schema_versions_ever(now);
+
+    if (removed > 0) {
+        const struct schema_change change = schema_versions_count_removed(now, removed);
+
+        metadata_put_schema_change(m, &change);
+    }
 }
 
 void metadata_put_schema_change(struct metadata *m, const struct schema_change *change)

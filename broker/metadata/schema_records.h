@@ -21,6 +21,8 @@ const struct message_info *schema_change_to_record(const struct schema_change *c
 
 /* Inside decide() on core 0: writes the change's record, as metadata_put_record() does. */
 void metadata_put_schema_change(struct metadata *m, const struct schema_change *change);
+/* Call at the end of every change, so that schema_versions_ever() does not fall. */
+void metadata_count_removed_versions(struct metadata *m);
 /* Returns the schema store with all records written so far. The next record frees it, unless the caller holds a reference. Call it
  * inside decide() on core 0. */
 const struct schema_store *metadata_pending_schemas(struct metadata *m);

@@ -31,10 +31,10 @@ static const struct {
 };
 
 /* A restored cluster must not continue in the old cluster's range of schema ids. */
-static bool is_id_cursor(const struct message_info *type, const void *record)
+static bool is_hidden_context(const struct message_info *type, const void *record)
 {
     return type == &schema_context_record_message &&
-           bytes_equal(((const struct schema_context_record *)record)->name, SCHEMA_IDS_CURSOR);
+           schema_context_is_hidden(((const struct schema_context_record *)record)->name);
 }
 
 /* A restore makes its own reservation, which covers those of the old cluster. */
@@ -75,7 +75,7 @@ static void add_record(struct snapshot_output *out, const struct message_info *t
 {
     struct buf *b = CONTAINER_OF(out, struct backup_output, output)->bytes;
 
-    if (out->err != OK || is_id_cursor(type, record) || is_reservation(type, record) ||
+    if (out->err != OK || is_hidden_context(type, record) || is_reservation(type, record) ||
         (type == &config_record_message &&
          ((const struct config_record *)record)->resource_type != RESOURCE_GROUP)) {
         return;
@@ -206,8 +206,9 @@ static enum backup_verdict compare_schemas(const struct schema_store *s,
     }
     const struct schema_context_record *x = r->record;
 
-    return verdict_of(
-        is_id_cursor(r->type, x) || schema_store_highest_id(s, x->name) >= x->highest_id, true);
+    return verdict_of(is_hidden_context(r->type, x) ||
+                          schema_store_highest_id(s, x->name) >= x->highest_id,
+                      true);
 }
 
 enum backup_verdict backup_record_compare(const struct image *image, const struct saved_record *r)

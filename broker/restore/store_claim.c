@@ -14,7 +14,7 @@
 #include "broker/image/backup_state.h"
 #include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
-#include "broker/image/schema_store.h"
+#include "broker/image/schema_ids.h"
 #include "broker/peers/peer_history.h"
 #include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
@@ -166,7 +166,7 @@ static void observe(struct store_claim *claim)
         w->since_us = c->now_us;
     }
     /* Restarts add metadata records, so a backup's offset soon passes the heartbeat's. Its schemas are still missing then. */
-    w->is_old |= claim->read.schema_versions > schema_store_version_count(image_schemas(c->image));
+    w->is_old |= claim->read.schema_versions > schema_versions_ever(image_schemas(c->image));
     /* A heartbeat that this cluster wrote after this process had registered would list the process. */
     w->is_old |= claim->read.metadata_offset > tiering_startup_version(c);
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
@@ -631,7 +631,7 @@ void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
     h->writer_id = c->node->broker_id;
     h->has_no_authorizer = !access_is_enabled(c->config);
     h->is_retention_static = !retention_defaults_differ(c, c->image, NULL);
-    h->schema_versions = schema_store_version_count(image_schemas(c->image));
+    h->schema_versions = schema_versions_ever(image_schemas(c->image));
     h->metadata_offset = image_version(c->image);
     const struct backup_record backup = image_backup(c->image);
 

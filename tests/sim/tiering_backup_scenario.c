@@ -256,12 +256,13 @@ SCENARIO(tiering_backup_does_not_apply_the_retention_of_its_configuration_file, 
     end(s);
 }
 
-static bool ask_registry(struct stage *s, const char *method, const char *body)
+#define SUBJECT "/subjects/later"
+
+static bool ask_registry(struct stage *s, const char *method, const char *target, const char *body)
 {
     enum { HTTP_OK = 200 };
-    const struct registry_request_request rq = {.method = bytes_of(method),
-                                                .target = BYTES("/subjects/later/versions"),
-                                                .body = bytes_of(body)};
+    const struct registry_request_request rq = {
+        .method = bytes_of(method), .target = bytes_of(target), .body = bytes_of(body)};
     struct registry_request_response rs;
 
     return script_call(s->model.client, 0, API_REGISTRY_REQUEST, &rq, &rs) && rs.status == HTTP_OK;
@@ -272,7 +273,7 @@ SCENARIO(tiering_backup_gets_later_schemas_even_after_restarts, SIM_FEW_SEEDS)
     struct stage *s = begin_with_heartbeats(run, 1);
 
     back_up(s);
-    WAIT(s, ask_registry(s, "POST", "{\"schema\":\"\\\"long\\\"\"}"));
+    WAIT(s, ask_registry(s, "POST", SUBJECT "/versions", "{\"schema\":\"\\\"long\\\"\"}"));
     run_for(s, 10 * SECOND_US);
     set_down(s, true);
     put_back(s);
@@ -281,7 +282,26 @@ SCENARIO(tiering_backup_gets_later_schemas_even_after_restarts, SIM_FEW_SEEDS)
         cluster_stage_blackout(&s->cluster);
     }
     set_down(s, false);
-    WAIT(s, ask_registry(s, "GET", ""));
+    WAIT(s, ask_registry(s, "GET", SUBJECT "/versions", ""));
+    end(s);
+}
+
+/* The cluster has fewer schemas than its last heartbeat says, as a backup would. */
+SCENARIO(tiering_restart_brings_no_deleted_schema_back, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
+
+    archive(s, 1);
+    WAIT(s, ask_registry(s, "POST", SUBJECT "/versions", "{\"schema\":\"\\\"long\\\"\"}"));
+    run_for(s, 10 * SECOND_US);
+    set_down(s, true);
+    WAIT(s, ask_registry(s, "DELETE", SUBJECT, ""));
+    WAIT(s, ask_registry(s, "DELETE", SUBJECT "?permanent=true", ""));
+    cluster_stage_blackout(&s->cluster);
+    set_down(s, false);
+    archive(s, 1);
+    WAIT(s, ask_registry(s, "GET", "/subjects", ""));
+    SCENARIO_CHECK(!ask_registry(s, "GET", SUBJECT "/versions", ""), "the deleted schema is back");
     end(s);
 }
 

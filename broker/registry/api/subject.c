@@ -119,7 +119,7 @@ struct bytes rest_next_namesake(struct rest_call *x, struct bytes subject, int32
         struct bytes context = schema_store_context_at(x->store, (*cursor)++).name;
         struct bytes other = join(x, rest_context_prefix(x, context), subject);
 
-        if (other.len > subject.len && !bytes_equal(context, SCHEMA_IDS_CURSOR) &&
+        if (other.len > subject.len && !schema_context_is_hidden(context) &&
             rest_has_subject(x, other, true)) {
             return other;
         }
