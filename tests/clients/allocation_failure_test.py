@@ -240,11 +240,15 @@ def a_failed_allocation_never_ends_a_node():
             for number in range(ROUNDS):
                 retry(features.other.at, "topic", "create", f"t{number}-linked", "-p", "1")
                 features.write(features.other.at, "inbound")
+                features.write(features.at, "table", "-k", "key")
                 for step in steps(features, members[number % len(members)], f"t{number}"):
                     failures.repeat(*step)
             failures.set_depth(0)
             print(f"        {failures.count()} allocations failed")
             assert failures.count() > 500 and not failures.exits, f"{len(failures.exits)} exits"
+            for member in (m for m in members if "log=table-0 error=ERR_NOMEM" in m.logged()):
+                member.stop()  # a failed compaction is retried after 10 minutes, or after a restart
+                member.start()
             features.use()
 
 
