@@ -109,7 +109,8 @@ static bool is_redundant(const struct metadata *m, const struct image_topic *top
 
 /* Keeps a replica that may be an older copy from leading alone. The holder of a grant would carry out a forced recovery a second time.
  * A sole replica that is being reassigned would serve as the only initial member, as long as the leader epoch is 0 (name_replicas() in
- * broker/partition/partition.c). It gets no automatic recovery, because its new replicas may be ahead. */
+ * broker/partition/partition.c). A higher epoch fences it, because replica_was_never_shared() trusts no adopted disk.
+ * It gets no automatic recovery, because its new replicas may be ahead. */
 static void fence_copy(struct metadata *m, const struct image_topic *topic, int32_t partition,
                        int32_t broker)
 {

@@ -8,7 +8,7 @@
  *          when a copy of the cluster may have used it too. The next range is chosen only when an id is needed.
  * OTHERS   A context reports the end of the range as its highest id, so a registry that copies it continues after the range.
  * FORMAT   The last id that was assigned is the highest id of a deleted context that no client can name. So every release with a registry
- *          can store it.
+ *          can store it. A second such context stores the count of removed versions, for schema_versions_ever().
  *
  * Any thread.
  */

@@ -15,8 +15,8 @@ struct topic_kind {
     struct describe_sqs_queue_response_topic facts;
     enum topic_condition condition; /* of tiering, mirroring and queues, not of replicas */
     struct bytes problem;           /* null with TOPIC_OK */
-    bool
-        has_failed; /* the facts are unknown because a request failed, and not because the broker is old */
+    /* The facts are unknown because a request failed, and not because the broker is old. */
+    bool has_failed;
     int64_t remote_bytes; /* -1: unknown, or not tiered */
 };
 
