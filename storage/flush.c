@@ -100,6 +100,7 @@ static void checkpoint_if_due(struct plog *l)
 {
     if (list_empty(&l->segments) && l->raft == NULL) {
         l->must_checkpoint = false; /* no segment, nothing that could be claimed wrongly */
+        deferred_checkpoint_done(l);
         return;
     }
     if ((l->must_checkpoint && !l->taken_covers) ||
@@ -354,6 +355,7 @@ static void succeeded(struct plog *l, struct flush_job *f)
         l->checkpoint_end = f->checkpoint_end;
         l->checkpoint_start = f->checkpoint_start;
         removals_checkpointed(l);
+        deferred_checkpoint_done(l);
         l->must_checkpoint = l->must_checkpoint && !(f->covers_control && l->taken_covers);
     }
     if (f->covers_all) {
@@ -547,8 +549,9 @@ void flush_add(struct plog *l)
     carry_checkpoint(l, f);
     carry_cut(l, f);
     f->make_dirs = !l->dir_made;
-    if (l->role != PLOG_METADATA &&
-        (f->make_dirs || f->create || (f->checkpoint.len > 0 && l->checkpoint_end == 0))) {
+    /* An owed checkpoint already has its temporary file. */
+    bool adds_checkpoint = f->checkpoint.len > 0 && l->checkpoint_end == 0 && !l->owes_checkpoint;
+    if (l->role != PLOG_METADATA && (f->make_dirs || f->create || adds_checkpoint)) {
         f->need = (struct room){.bytes = NEW_FILES * ROOM_BLOCK_BYTES + (f->upto - l->flushed_at),
                                 .files = NEW_FILES};
     }

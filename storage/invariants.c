@@ -132,6 +132,7 @@ void journal_check(const struct store *s)
         ASSERT(l->unflushed_from != 0);
     }
     ASSERT(d->queue.len <= d->unopened && d->unopened <= d->logs.len);
+    ASSERT(d->checkpoints_owed == 0 || (d->keeps_journals && !d->has_reported));
     ASSERT(d->unopened == 0 || s->recovery != NULL || (d->keeps_journals && !d->has_reported));
     ASSERT(!d->keeps_journals || s->disk->recovery != NULL);
 }

@@ -250,6 +250,7 @@ struct plog {
     uint64_t checkpoint_taken_at;
     bool must_checkpoint; /* a cut or a log start in the journal waits for one */
     bool taken_covers;    /* the taken one is younger than those */
+    bool owes_checkpoint; /* deferred_checkpoint_add() */
     struct file_cut cut;
     /* ERR_IO: one of its files failed; it takes nothing before the next start. ERR_NOSPACE: plog_is_deferred(). */
     enum err failure;

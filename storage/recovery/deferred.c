@@ -5,6 +5,8 @@
  *          Meanwhile the disk is treated as full, and only the node's own logs and Raft's internal entries are written.
  * OPEN     A job opens some logs as startup does, in a scratch store, and syncs their files. The core moves them into its store and
  *          notifies the owners, which replace their placeholders.
+ * OWED     A log that was opened, but whose checkpoint could not be renamed, also needs the old files. Its flushes retry the checkpoint.
+ *          If it fails or is closed before that, the old files stay until the next startup, unless the log is deleted.
  * SHARED   All stores share the recovery state from startup. Only jobs touch it, and they run one at a time on the slow lane. The job
  *          that finds no store waiting any more removes the old files. Each store learns of that with its next job.
  */
@@ -104,6 +106,24 @@ enum err deferred_add(struct plog *l)
     return OK;
 }
 
+void deferred_checkpoint_add(struct plog *l)
+{
+    ASSERT(!l->owes_checkpoint && l->checkpoint.len == 0);
+    l->owes_checkpoint = l->must_checkpoint = true;
+    l->taken_covers = false;
+    l->checkpoint_start = 0; /* the old checkpoint may have any earlier start */
+    l->store->deferred.checkpoints_owed++;
+}
+
+void deferred_checkpoint_done(struct plog *l)
+{
+    if (l->owes_checkpoint) {
+        ASSERT(l->store->deferred.checkpoints_owed > 0);
+        l->store->deferred.checkpoints_owed--;
+        l->owes_checkpoint = false;
+    }
+}
+
 void deferred_begin(struct store *s, const char *why)
 {
     s->deferred.keeps_journals = s->reserve.lent = true;
@@ -165,6 +185,9 @@ void deferred_forget(struct plog *l)
     struct deferred *d = &l->store->deferred;
     struct deferred_log *one = find(l->store, &l->key);
 
+    if (l->delete_files) {
+        deferred_checkpoint_done(l);
+    }
     if (one == NULL) {
         return;
     }
@@ -217,6 +240,10 @@ static void open_all(struct deferred_job *x)
             plog_free(a->opened);
             a->opened = NULL;
             a->err = ERR_IO;
+        } else if (a->opened != NULL && entries != NULL && entries->lacks_checkpoint) {
+            plog_free(a->opened);
+            a->opened = NULL;
+            a->err = ERR_NOSPACE;
         }
         if (entries != NULL) {
             entries->log = NULL;
@@ -332,7 +359,7 @@ static void deferred_done(struct store *s, struct store_job *j)
         d->due_us = UINT64_MAX;
         store_flush_failed(s, ERR_IO, "journals of earlier runs");
     } else if (!x->journals_left) {
-        ASSERT(d->unopened == 0 && d->has_reported);
+        ASSERT(d->unopened == 0 && d->checkpoints_owed == 0 && d->has_reported);
         d->due_us = UINT64_MAX;
         d->keeps_journals = false;
         s->reserve.due_us = s->now_us;
@@ -345,6 +372,17 @@ static void deferred_done(struct store *s, struct store_job *j)
 uint64_t deferred_deadline_us(const struct store *s)
 {
     return s->deferred.busy ? UINT64_MAX : s->deferred.due_us;
+}
+
+static void want_owed_checkpoints(struct store *s)
+{
+    list_for_each (&s->logs, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, link);
+
+        if (l->owes_checkpoint) {
+            flush_want(l);
+        }
+    }
 }
 
 void deferred_run(struct store *s)
@@ -369,8 +407,11 @@ void deferred_run(struct store *s)
         l->users++;
         x->attempts[x->count++] = (struct attempt){.placeholder = l, .settings = l->settings};
     }
-    x->reports = d->unopened == 0 && !d->has_reported;
-    d->has_reported = d->unopened == 0;
+    if (d->checkpoints_owed > 0) {
+        want_owed_checkpoints(s);
+    }
+    x->reports = d->unopened == 0 && d->checkpoints_owed == 0 && !d->has_reported;
+    d->has_reported = d->has_reported || x->reports;
     d->busy = true;
     store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }

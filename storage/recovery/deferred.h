@@ -10,10 +10,11 @@
 #include "storage/plog.h"
 
 struct deferred {
-    struct map logs;   /* struct deferred_log, by key */
-    struct list queue; /* logs to open, in the order of the next attempts */
-    size_t unopened;   /* number of logs that are not yet opened, failed or deleted */
-    uint64_t due_us;   /* when the next job starts; UINT64_MAX: never */
+    struct map logs;         /* struct deferred_log, by key */
+    struct list queue;       /* logs to open, in the order of the next attempts */
+    size_t unopened;         /* number of logs that are not yet opened, failed or deleted */
+    size_t checkpoints_owed; /* number of logs with owes_checkpoint */
+    uint64_t due_us;         /* when the next job starts; UINT64_MAX: never */
     bool
         keeps_journals; /* journal files of earlier runs still exist, so none of this run may be recycled */
     bool busy;          /* a job is in flight */
@@ -27,6 +28,10 @@ void deferred_deinit(struct deferred *d);
 
 /* Defers opening a log. `l` is an empty placeholder (plog_make_blind()) until the real log is opened. Can fail with ERR_NOMEM. */
 enum err deferred_add(struct plog *l);
+/* Call for an open log whose checkpoint found no room at startup. The old journal files stay until a flush has written one. */
+void deferred_checkpoint_add(struct plog *l);
+/* Call when a log has a new durable checkpoint, or needs none any more. Does nothing if it owes none. */
+void deferred_checkpoint_done(struct plog *l);
 /* Call when startup ends without removing the old journal files. */
 void deferred_begin(struct store *s, const char *why);
 /* Called by plog_new(). Sets *out to the opened log that replaces a placeholder. Returns ERR_NOT_FOUND if the log was never deferred.

@@ -25,18 +25,33 @@ static enum err remove_checkpoint(const struct opening *o)
     return e == OK || e == ERR_NOT_FOUND ? sync_once(env_sync_dir(o->env, o->dir)) : e;
 }
 
+/* The owner of such a log may call plog_save_lost_end(), which cannot wait for disk space. So the opening waits for it. */
+static enum err check_room_for_loss(const struct opening *o)
+{
+    enum { FILES = 3 }; /* the topic's directory, the log's directory and the file */
+    const struct plog *l = o->log;
+
+    if (l->role == PLOG_METADATA || l->damage != OK || !(l->end_lost || plog_folder_was_lost(l))) {
+        return OK;
+    }
+    return room_check(o->env, l->store->data_dir, 0,
+                      (struct room){.bytes = FILES * ROOM_BLOCK_BYTES, .files = FILES});
+}
+
 /* A new checkpoint records the journals' truncations and log starts before the journals are deleted. It is synced with the other
  * files of this startup, so that thousands of logs do not wait one by one. If the old checkpoint may hold the only copy
  * of a log start or a note, the new one must be durable before it is renamed. The metadata log does not wait for others,
  * because its failure must end the startup. The write itself never waits: only a log that is still being opened can wait for disk space.
  *
- * A checkpoint beyond a lost end must not survive a power failure: once the files have grown again, it would look valid. */
+ * A checkpoint beyond a lost end must not survive a power failure: once the files have grown again, it would look valid. So it is
+ * replaced here, because the log accepts entries even if a later rename finds no room. */
 static enum err replace_checkpoint(struct opening *o)
 {
     struct plog *l = o->log;
     int file = -1;
 
     TRY(opening_remember_lost_end(o));
+    TRY(check_room_for_loss(o));
     if (l->end_lost && l->damage == OK && !lacks_metadata(l) && list_empty(&l->segments) &&
         l->raft == NULL) {
         return remove_checkpoint(o);
@@ -50,8 +65,8 @@ static enum err replace_checkpoint(struct opening *o)
     l->dir_made = true;
     TRY(checkpoint_take(l));
     bool is_precious = (o->there && l->start > 0) || l->raft != NULL || l->end_lost;
-    bool is_deferred =
-        is_precious && o->entries != NULL && l->role != PLOG_METADATA && o->empty_file.base == 0;
+    bool is_deferred = is_precious && !l->end_lost && o->entries != NULL &&
+                       l->role != PLOG_METADATA && o->empty_file.base == 0;
     enum err e = checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
 
     buf_deinit(&l->checkpoint);

@@ -562,7 +562,10 @@ static enum err open_log(struct store *s, struct plog *l)
     }
     TRY(recovery_known(r, &l->key));
     o.entries = recovery_log(r, &l->key);
-    o.control = o.entries != NULL && o.entries->rewrite_begun;
+    if (o.entries != NULL) {
+        o.control = o.entries->rewrite_begun;
+        o.entries->lacks_checkpoint = false; /* this opening writes it again */
+    }
     o.now_ms = store_now(s).latest_ms;
     plog_dir(l, o.dir);
     buf_init(&o.names, NAMES_BYTES_MAX);

@@ -113,7 +113,7 @@ static void collect_checkpoint(struct env *env, struct portion_checkpoint *c, st
         c->file = -1;
         return;
     }
-    const enum err e = env_sync(env, c->file); /* out of memory: sync it separately */
+    const enum err e = sync_once(env_sync(env, c->file)); /* out of memory: sync it separately */
 
     note_result(c, e == OK ? checkpoint_publish(env, c->dir) : e, NULL);
     close_checkpoint(env, c);
@@ -133,7 +133,8 @@ static void replace_checkpoints(struct portion *p)
         const struct sync_file *f = &written.files[i];
         struct portion_checkpoint *c = f->owner;
 
-        note_result(c, f->err != OK ? f->err : checkpoint_publish(p->env, c->dir), f->why);
+        note_result(c, f->err != OK ? sync_once(f->err) : checkpoint_publish(p->env, c->dir),
+                    f->why);
     }
     sync_set_deinit(&written);
 }

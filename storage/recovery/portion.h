@@ -13,7 +13,7 @@ struct portion_checkpoint {
     struct list_link link;
     void *owner;
     int file;     /* -1 once it is closed */
-    enum err err; /* result of its fsync and rename */
+    enum err err; /* result of its fsync and rename; a failed fsync is always ERR_IO */
     char why[160];
     char dir[ENV_PATH_BYTES];
 };

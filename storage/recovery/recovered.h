@@ -44,6 +44,7 @@ struct recovered_log {
     bool needs_rewrite; /* an fsync of the log's files failed, so they will be rewritten once */
     bool rewrite_begun; /* that rewrite has begun; the next failure is final */
     bool is_deferred;   /* the disk had no room to replay the log's entries */
+    bool lacks_checkpoint; /* the disk had no room to rename the log's new checkpoint */
     struct room
         need; /* disk space for the replay and a checkpoint: measured, or an upper estimate */
 };

@@ -12,7 +12,8 @@
  *          entries are set aside (quarantine.c), so that the old journals can go all the same: an old entry of another
  *          log, redone after that log has gone on, would write over what is newer. When they cannot go, no core takes
  *          anything.
- * FULL     A log whose entries find no room is deferred, and so is the end of step 4 (deferred.c).
+ * FULL     A log whose entries find no room is deferred, and so is the end of step 4 (deferred.c). If only the rename of its
+ *          checkpoint finds no room, the log is already open. It stays open, and step 4 waits until a flush has written a checkpoint.
  */
 #include "storage/store.h"
 
@@ -217,9 +218,13 @@ static void take_results(struct store_recovery *r)
     }
     list_for_each (&p->checkpoints, link) {
         const struct portion_checkpoint *c = CONTAINER_OF(link, struct portion_checkpoint, link);
+        struct recovered_log *l = c->owner;
 
-        if (c->err != OK) {
-            give_up(c->owner, c->why);
+        if (store_refusal_of(c->err) == ERR_NOSPACE) {
+            l->lacks_checkpoint = true;
+            (void)snprintf(r->full_why, sizeof(r->full_why), "%s", c->why);
+        } else if (c->err != OK) {
+            give_up(l, c->why);
         }
     }
     portion_reset(p);
@@ -467,6 +472,28 @@ static size_t deferred_count(const struct store_recovery *r)
     return count;
 }
 
+/* Leaves the checkpoints that found no room to the flushes of their logs. Returns true if there are any. */
+static bool postpone_checkpoints(struct store_recovery *r)
+{
+    bool any = false;
+
+    map_for_each(&r->logs, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        if (!l->lacks_checkpoint) {
+            continue;
+        }
+        if (l->log == NULL || l->log->failure != OK) {
+            l->failed = true; /* no flush will come, so its entries are quarantined */
+        } else {
+            deferred_checkpoint_add(l->log);
+            any = true;
+        }
+    }
+    return any;
+}
+
 /* ERR_NOSPACE: the journals must stay until there is room. */
 static enum err settle(struct store_recovery *r, struct store *home)
 {
@@ -474,7 +501,7 @@ static enum err settle(struct store_recovery *r, struct store *home)
     recovery_prove_all(r);
     r->quarantine_core = (uint32_t)home->config.core;
     r->quarantine_number = ++home->quarantine_count;
-    if (deferred_count(r) > 0) {
+    if (postpone_checkpoints(r) || deferred_count(r) > 0) {
         return fail(ERR_NOSPACE, "%s", r->full_why);
     }
     TRY(recovery_remove_journals(r));

@@ -244,3 +244,59 @@ SCENARIO(replicas_without_room_at_startup_stay_offline_and_come_back, SIM_FEW_SE
     cluster_stage_check(&s);
     cluster_stage_teardown(&s);
 }
+
+/* ---- a checkpoint that startup cannot rename ---- */
+
+static bool replicas_accept_writes(struct node *n)
+{
+    for (int i = 0; n != NULL && i < n->core_count; i++) {
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
+        {
+            if (plog_state(CONTAINER_OF(link, const struct partition, link)->log) != OK) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool all_replicas_accept_writes(void *stage)
+{
+    const struct cluster_stage *s = stage;
+
+    for (int i = 0; i < s->count; i++) {
+        if (!replicas_accept_writes(s->brokers[i].node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+SCENARIO(a_replica_whose_checkpoint_finds_no_space_at_startup_recovers, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
+    for (int i = 0; i < s.count; i++) {
+        sim_disk_fault_add(sim_node_disk(s.brokers[i].machine),
+                           &(struct sim_disk_fault){.op = SIM_DISK_RENAME,
+                                                    .path_part = "-1/checkpoint",
+                                                    .nth = 1,
+                                                    .for_ever = true,
+                                                    .err = ERR_NOSPACE});
+    }
+    for (uint64_t n = 1 + sim_random_below(s.random, 2); n > 0; n--) {
+        cluster_stage_blackout(&s);
+        sim_run_for(run->sim, SETTLE_US);
+    }
+    free_disks(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, all_replicas_accept_writes, WAIT_US),
+                   "a replica refuses writes although there is space");
+    if (sim_random_below(s.random, 2) == 0) {
+        cluster_stage_blackout(&s);
+    }
+    cluster_stage_check(&s);
+    cluster_stage_teardown(&s);
+}

@@ -4,6 +4,7 @@
 #include "base/env_linux.h"
 #include "base/mem.h"
 #include "storage/recovery/deferred.h"
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/unit/store_work.h"
@@ -198,6 +199,114 @@ TEST(a_checkpoint_that_finds_no_space_at_startup_defers_its_log)
     CHECK(plog_can_reopen(m.logs[FAILING]));
     end_process(&m, true);
     check_and_free(&m, 2);
+}
+
+static void fail_checkpoints(const struct many *m, enum sim_disk_op op)
+{
+    const struct sim_disk_fault fault = {
+        .op = op, .path_part = "-4/checkpoint", .nth = 1, .for_ever = true, .err = ERR_NOSPACE};
+
+    sim_disk_faults_clear(sim_node_disk(m->node));
+    sim_disk_fault_add(sim_node_disk(m->node), &fault);
+}
+
+/* Runs the store's retries a few times. */
+static void retry(const struct many *m)
+{
+    m->store->inline_jobs = true;
+    for (int i = 0; i < 3; i++) {
+        m->store->now_us = MAX(m->store->now_us, env_now_us(m->env)) + 10 * (uint64_t)RETRY_US;
+        deferred_run(m->store);
+        flush_run(m->store);
+    }
+}
+
+/* The rename happens after plog_open() has returned, so the log cannot be deferred any more. */
+TEST(a_checkpoint_whose_rename_finds_no_space_at_startup_is_written_later)
+{
+    for (int gets_space = 0; gets_space <= 1; gets_space++) {
+        struct many m = after_elections(1, 2);
+
+        fail_checkpoints(&m, SIM_DISK_RENAME);
+        CHECK_OK(start(&m));
+        retry(&m);
+        CHECK_EQ(plog_state(m.logs[FAILING]), ERR_NOSPACE);
+        CHECK(m.store->deferred.keeps_journals);
+        sim_disk_faults_clear(sim_node_disk(m.node));
+        if (gets_space) {
+            retry(&m);
+            CHECK(!m.store->deferred.keeps_journals);
+            CHECK_EQ(m.store->stats.failed_logs, 0);
+        }
+        end_process(&m, true);
+        check_and_free(&m, 2);
+    }
+}
+
+TEST(deleting_a_log_that_owes_a_checkpoint_releases_the_old_journals)
+{
+    struct many m = after_elections(1, 2);
+
+    fail_checkpoints(&m, SIM_DISK_RENAME);
+    CHECK_OK(start(&m));
+    CHECK(m.store->deferred.keeps_journals);
+    m.store->inline_jobs = true;
+    plog_delete(m.logs[FAILING]);
+    m.logs[FAILING] = NULL;
+    retry(&m);
+    CHECK(!m.store->deferred.keeps_journals);
+    end_process(&m, true);
+    sim_free(m.sim);
+}
+
+TEST(a_deferred_log_whose_rename_finds_no_space_stays_deferred)
+{
+    struct many m = after_elections(1, 2);
+
+    fail_checkpoints(&m, SIM_DISK_WRITE);
+    CHECK_OK(start(&m));
+    fail_checkpoints(&m, SIM_DISK_RENAME);
+    retry(&m);
+    CHECK(plog_is_deferred(m.logs[FAILING]) && !plog_can_reopen(m.logs[FAILING]));
+    sim_disk_faults_clear(sim_node_disk(m.node));
+    retry(&m);
+    CHECK(plog_can_reopen(m.logs[FAILING]));
+    end_process(&m, true);
+    check_and_free(&m, 2);
+}
+
+TEST(an_fsync_of_a_checkpoint_that_finds_no_space_at_startup_fails_its_log)
+{
+    struct many m = after_elections(1, 2);
+
+    fail_checkpoints(&m, SIM_DISK_SYNC);
+    CHECK_OK(start(&m));
+    sim_disk_faults_clear(sim_node_disk(m.node));
+    retry(&m);
+    CHECK_EQ(plog_state(m.logs[FAILING]), ERR_IO);
+    end_process(&m, true);
+    check_and_free(&m, 2);
+}
+
+/* Its owner calls plog_save_lost_end(), which would fail the log. */
+TEST(a_log_whose_folder_is_lost_is_deferred_until_the_loss_can_be_saved)
+{
+    struct many m = after_elections(1, 1);
+    char dir[ENV_PATH_BYTES];
+
+    CHECK_OK(start(&m));
+    plog_dir(m.logs[FAILING], dir);
+    end_process(&m, false);
+    CHECK_OK(remove_dir(m.env, dir, true));
+    witness_make(m.env, dir);
+    sim_disk_free_files_set(sim_node_disk(m.node), 2);
+    CHECK_OK(start(&m));
+    CHECK(plog_is_deferred(m.logs[FAILING]));
+    sim_disk_free_files_set(sim_node_disk(m.node), UINT64_MAX);
+    retry(&m);
+    CHECK(plog_can_reopen(m.logs[FAILING]));
+    end_process(&m, true);
+    sim_free(m.sim);
 }
 
 TEST(a_failed_allocation_at_any_moment_of_a_startup_loses_no_vote)
