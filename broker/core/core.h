@@ -122,7 +122,8 @@ struct core {
     struct list durable_maps;     /* maps/durable_map.c */
     struct tiering *tiering;      /* tiering/tiering.h; NULL until needed */
     struct cluster_backup
-        *cluster_backup;  /* restore/cluster_backup.h; on core 0, if there is a store */
+        *cluster_backup; /* restore/cluster_backup.h; on core 0, if there is a store */
+    struct directory_location *location; /* restore/directory_location.h; on core 0 */
     struct list markings; /* coordinators/marking.h: ends of transactions under way */
     struct list
         transaction_checks; /* coordinators/transaction_check.h: in the order of their requests */

@@ -158,6 +158,7 @@ void handle_describe_remote_logs(struct request *rq, const struct describe_remot
     if (in->topics.len == 0 && d->shows_deletions && out->has_store &&
         store_access(rq->core) != STORE_GRANTED) {
         out->backup_failure = BYTES("the cluster's heartbeat is not confirmed yet");
+        out->is_moved_copy = store_access(rq->core) == STORE_MOVED_COPY;
     }
     out->folders_to_delete = d->shows_deletions ? deleted_count(rq->image) : -1;
     out->topics.len = 0;

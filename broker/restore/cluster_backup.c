@@ -482,6 +482,7 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
         image_topic_by_name(c->image, REMOTE_STATE_TOPIC) == NULL) {
         return;
     }
+    store_claim_image_changed(&b->claim);
     bool has_other_folders = old == NULL || image_owns_backup(old) != image_owns_backup(c->image) ||
                              image_topic_by_name(old, REMOTE_STATE_TOPIC) == NULL ||
                              image_records_of(old, RECORDS_REMOTE_FOLDER) !=

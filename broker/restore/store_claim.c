@@ -3,7 +3,7 @@
  *     read the heartbeat -> if the store looks wrong, list its topics -> decide whose heartbeat it is
  *         own:      grant access, and record the store id
  *         missing:  let the writer write one; also if this cluster outranks the heartbeat's author
- *         foreign:  watch it; record that this cluster is a copy, or that its metadata is old
+ *         foreign:  watch it; record that this cluster is a copy, or that its metadata is old; pause a copy that has moved
  *
  * A write of a process that has died may arrive late. So one change only prolongs the watch, and it takes several to prove a copy.
  */
@@ -15,7 +15,8 @@
 #include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
 #include "broker/image/schema_ids.h"
-#include "broker/peers/peer_history.h"
+#include "broker/restore/claim_watch.h"
+#include "broker/restore/directory_location.h"
 #include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
 #include "broker/tiering/tiering.h"
@@ -23,11 +24,9 @@
 #include "schema/backup_files.h"
 
 enum {
-    /* A cluster with old metadata waits longer, so that an original that restarts meanwhile comes first. */
+    /* A cluster that may be a copy waits longer, so that an original that restarts meanwhile comes first. */
     WATCH_HALF_INTERVALS = 3,
     OLD_WATCH_HALF_INTERVALS = 8,
-    WATCH_SLACK_US = 1000 * 1000,
-    COPY_CHANGES = 3,
     REPORT_US = 10 * 1000 * 1000,
 };
 
@@ -38,16 +37,6 @@ static struct store_claim *claim_at(struct task *t, enum claim_step step)
 
     ASSERT(claim->step == step);
     return claim;
-}
-
-static bool lists_process(const struct cluster_heartbeat *h, int64_t process)
-{
-    for (int32_t i = 0; i < h->processes.len; i++) {
-        if (h->processes.at[i] == process) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool has_other_broker(const struct core *c)
@@ -99,6 +88,10 @@ static void finish(struct store_claim *claim)
             claim->is_writer, claim->exists, claim->watch.changes, claim->watch.is_old,
             why == NULL ? "the heartbeat is being watched" : why);
     }
+    const enum location_finding doubt = claim->watch.is_old ? LOCATION_IS_COPY : LOCATION_UNDECIDED;
+
+    directory_location_update(claim->store.task.core,
+                              store_access(c) == STORE_GRANTED ? LOCATION_IS_DECIDED : doubt);
     claim->step = CLAIM_IDLE;
     claim->done(&claim->store.task);
 }
@@ -117,7 +110,7 @@ static bool is_own(const struct store_claim *claim)
     const struct core *c = claim->store.task.core;
 
     if (claim->read.processes.len > 0) {
-        return lists_process(&claim->read, (int64_t)c->node->incarnation);
+        return heartbeat_lists(&claim->read, (int64_t)c->node->incarnation);
     }
     return claim->is_readable && claim->holds;
 }
@@ -143,70 +136,16 @@ static bool has_newer_backup(const struct store_claim *claim)
            claim->read.backup_term > image_backup(c->image).term;
 }
 
-static uint64_t watch_us(const struct store_claim *claim, int half_intervals)
-{
-    int64_t ms = claim->is_readable ? MAX(claim->read.interval_ms, 0)
-                                    : config_i64(claim->store.task.core->config,
-                                                 CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS);
-
-    return (uint64_t)(ms * half_intervals / 2) * US_PER_MS + WATCH_SLACK_US;
-}
-
-static void observe(struct store_claim *claim)
-{
-    const struct core *c = claim->store.task.core;
-    struct claim_watch *w = &claim->watch;
-    uint64_t hash = bytes_hash(claim->store.content, 0);
-
-    if (claim->is_readable ? claim->read.written_ms != w->written_ms || w->since_us == 0
-                           : w->written_ms == 0 && hash != w->hash) {
-        w->changes += claim->is_writer && w->written_ms != 0 && w->changes < COPY_CHANGES;
-        w->written_ms = claim->read.written_ms;
-        w->hash = hash;
-        w->since_us = c->now_us;
-    }
-    /* Restarts add metadata records, so a backup's offset soon passes the heartbeat's. Its schemas are still missing then. */
-    w->is_old |= claim->read.schema_versions > schema_versions_ever(image_schemas(c->image));
-    /* A heartbeat that this cluster wrote after this process had registered would list the process. */
-    w->is_old |= claim->read.metadata_offset > tiering_startup_version(c);
-    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
-        const struct image_broker *b = image_broker_at(c->image, i);
-        int64_t process = store_process_of(c, b);
-
-        /* Apply the test above to every broker's process, so that all nodes get the same result. */
-        w->is_old |= b->epoch >= 0 && b->epoch < claim->read.metadata_offset && process != 0 &&
-                     !lists_process(&claim->read, process);
-    }
-}
-
-/* Returns true if the heartbeat lists a process that ran on this directory. A backup does not know the processes that started after it. */
-static bool lists_earlier_run(const struct cluster_heartbeat *h, const struct peer_history *history)
-{
-    for (int i = 0; history != NULL && i < history->earlier.count; i++) {
-        if (lists_process(h, (int64_t)history->earlier.at[i].incarnation)) {
-            return history->restored_ms < h->written_ms;
-        }
-    }
-    return false;
-}
-
-/* Returns true if the takeover must wait, because the heartbeat has a longer default retention. Old metadata is not always recognized,
- * so a shorter default is accepted only if the configuration file was changed after the heartbeat's process had run here. */
+/* Returns true if the takeover must wait, because the heartbeat has a longer default retention. */
 static bool pause_for_retention(struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
     const struct cluster_heartbeat *h = &claim->read;
-    struct retention_limits own = retention_defaults(c, c->image);
 
     if (!claim->is_readable) {
         return store_access(c) == STORE_KEEPS_MORE;
     }
-    bool is_intended = !claim->watch.is_old && h->is_retention_static &&
-                       lists_earlier_run(h, c->node->history) &&
-                       !retention_defaults_differ(c, c->image, NULL);
-
-    if (is_intended || !retention_keeps_more(
-                           (struct retention_limits){h->retention_ms, h->retention_bytes}, own)) {
+    if (!claim_keeps_more(claim)) {
         return false;
     }
     if (store_access(c) != STORE_KEEPS_MORE) {
@@ -216,6 +155,37 @@ static bool pause_for_retention(struct store_claim *claim)
     }
     set_access(claim, STORE_KEEPS_MORE);
     return true;
+}
+
+/* Returns true if this cluster is a copy in another location. A node that was moved within a running cluster is listed in a heartbeat
+ * before the short watch ends. The pause begins before the long watch of any other node ends. */
+static bool pause_as_moved_copy(struct store_claim *claim)
+{
+    const struct claim_watch *w = &claim->watch;
+    const struct core *c = claim->store.task.core;
+    const bool is_paused = store_access(c) == STORE_MOVED_COPY;
+
+    if (w->has_granted_peer || !(directory_is_moved_copy(c) || w->has_paused_peer) ||
+        !(is_paused || claim_has_watched(claim, WATCH_HALF_INTERVALS))) {
+        return false;
+    }
+    if (!is_paused) {
+        log_error("this cluster is a copy in a new location; uploads and retention are paused",
+                  "advice=\"%s\"", store_access_failure(STORE_MOVED_COPY));
+    }
+    set_access(claim, STORE_MOVED_COPY);
+    return true;
+}
+
+/* A reclaim needs feature level 5 and a folder. Without those, the pause is recorded like any other copy, whose overrides then apply. */
+static bool must_record_copy(const struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+
+    return claim->is_writer && store_access(c) == STORE_MOVED_COPY &&
+           (!image_allows(c->image, FEATURE_LEVEL_5) ||
+            (remote_folders_summarize(c->image).owned_count == 0 &&
+             (claim->has_reported_old || !claim->watch.is_old)));
 }
 
 static void visit_folder(struct task *t, const struct object_entry *entry)
@@ -402,6 +372,7 @@ static void decide(struct store_claim *claim)
     if (is_marked_as_copy(&claim->store.task)) {
         claim->holds = false;
         claim->watch = (struct claim_watch){0};
+        directory_location_update(claim->store.task.core, LOCATION_IS_DECIDED);
         set_access(claim, STORE_USED_BY_OTHER);
         finish(claim);
     } else if (has_newer_backup(claim)) {
@@ -416,14 +387,15 @@ static void decide(struct store_claim *claim)
         claim->may_write = true;
         keep_waiting(claim, REPORT_US);
         finish(claim);
-    } else if (claim->is_readable && claim->read.processes.len <= 0) {
+    } else if (claim->is_readable && (claim->read.processes.len <= 0 || claim_is_stranger(claim))) {
         ask_broker(claim);
     } else {
         watch_foreign(claim);
     }
 }
 
-/* A heartbeat without ids is this cluster's if another of its brokers has access. Each check asks the next one. */
+/* A heartbeat without ids is this cluster's if another of its brokers has access. A stranger needs to know whether the others have access,
+ * or are copies. Each check asks the next one. */
 static void ask_broker(struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
@@ -455,8 +427,10 @@ static void broker_answered(struct task *t)
     bool has_access =
         t->err == OK && claim->member.has_store && claim->member.backup_failure.at == NULL;
 
+    claim->watch.has_granted_peer |= has_access;
+    claim->watch.has_paused_peer |= t->err == OK && claim->member.is_moved_copy;
     t->err = OK;
-    if (has_access) {
+    if (has_access && claim->read.processes.len <= 0) {
         accept_own(claim, &folders);
     } else {
         watch_foreign(claim);
@@ -475,7 +449,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     claim->takeovers = h->takeovers;
     claim->watch = (struct claim_watch){0};
     for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
-        claim->is_current &= lists_process(h, store_process_of(c, image_broker_at(c->image, i)));
+        claim->is_current &= heartbeat_lists(h, store_process_of(c, image_broker_at(c->image, i)));
     }
     if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
         set_access(claim, STORE_GRANTED);
@@ -495,7 +469,7 @@ static void watch_foreign(struct store_claim *claim)
     const struct core *c = claim->store.task.core;
     const struct claim_watch *w = &claim->watch;
 
-    observe(claim);
+    claim_observe(claim);
     claim->holds = false;
     if (w->changes == COPY_CHANGES) {
         if (store_access(c) != STORE_USED_BY_OTHER) {
@@ -508,21 +482,24 @@ static void watch_foreign(struct store_claim *claim)
                                    .is_copy = true, .reclaim_term = claim->read.reclaim_term});
         return;
     }
-    bool keeps_more = pause_for_retention(claim);
+    const bool is_paused = pause_for_retention(claim) || pause_as_moved_copy(claim);
+    const bool may_be_copy =
+        w->is_old || w->changes > 0 || (claim_is_stranger(claim) && !w->has_granted_peer);
 
-    if (!keeps_more) {
+    if (!is_paused) {
         set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
-        keep_waiting(claim, watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
+        keep_waiting(claim, claim_watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
     }
-    if (!keeps_more && (claim->is_readable || w->written_ms == 0) &&
-        c->now_us - w->since_us >= watch_us(claim, w->is_old || w->changes > 0
-                                                       ? OLD_WATCH_HALF_INTERVALS
-                                                       : WATCH_HALF_INTERVALS)) {
+    if (!is_paused && (claim->is_readable || w->written_ms == 0) &&
+        claim_has_watched(claim, may_be_copy ? OLD_WATCH_HALF_INTERVALS : WATCH_HALF_INTERVALS)) {
         claim->may_write = true;
         claim->reclaim_term = claim->read.reclaim_term;
         claim->takeovers = MIN(claim->read.takeovers, INT32_MAX - 1) + 1;
     }
-    if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
+    if (must_record_copy(claim)) {
+        tell_controller(claim, (struct alter_remote_folders_request){
+                                   .is_copy = true, .reclaim_term = claim->read.reclaim_term});
+    } else if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
         tell_controller(claim, (struct alter_remote_folders_request){.is_old = true});
     } else if (claim->has_reported_old && !claim->has_newer_schemas && !claim->may_write) {
         add_newer_schemas(claim);
@@ -608,6 +585,18 @@ static void schemas_added(struct task *t)
     claim->has_newer_schemas = t->err == OK && claim->restored.error_code == KAFKA_NONE;
     t->err = OK;
     finish(claim);
+}
+
+void store_claim_image_changed(struct store_claim *claim)
+{
+    struct core *c = claim->store.task.core;
+
+    if ((directory_has_moved(c) || claim->watch.has_paused_peer) &&
+        remote_folders_summarize(c->image).is_copy) {
+        claim->watch.has_paused_peer = false;
+        directory_location_update(c, LOCATION_IS_DECIDED);
+        set_access(claim, STORE_USED_BY_OTHER);
+    }
 }
 
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)

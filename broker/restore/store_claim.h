@@ -6,6 +6,8 @@
  * WRITER    The one node that writes the heartbeat: the leader of partition 0 of __remote_log_state.
  * TAKEOVER  The writer watches a heartbeat that lists other processes, and replaces it if it stops changing. If the heartbeat keeps
  *           changing, this cluster is a copy, and its folders become read-only until an operator reclaims them.
+ * MOVED     A copy that has started in another location (directory_location.h) takes nothing over, because its original may only be
+ *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
@@ -62,6 +64,7 @@ struct store_claim {
         int64_t written_ms;
         int changes;
         bool is_old;
+        bool has_granted_peer, has_paused_peer; /* from the replies of other brokers */
     } watch;
     bool is_reporting_old, has_reported_old, has_newer_schemas, has_found_folder;
     int32_t member_at;
@@ -75,5 +78,7 @@ struct store_claim {
 
 /* Reads the heartbeat, and updates the node's access. `done` finds a failure in the task. The image must have __remote_log_state. */
 void store_claim_check(struct store_claim *claim, bool is_writer, task_step *done);
+/* Ends the pause of a moved copy once the metadata marks the cluster as a copy, because the checks stop then. */
+void store_claim_image_changed(struct store_claim *claim);
 /* Fills in the process ids, store id and rank of a new heartbeat. `may_write` must be true. Uses the task's arena. */
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h);

@@ -154,7 +154,7 @@ static bool may_expire(const struct tiered_log *t)
     enum store_access access = store_access(t->partition->core);
 
     if (tiered_log_is_owned(t) && object_store_exists(t->partition->core->node) &&
-        (access == STORE_CHECKING || access == STORE_KEEPS_MORE)) {
+        (access == STORE_CHECKING || access == STORE_KEEPS_MORE || access == STORE_MOVED_COPY)) {
         return false;
     }
     return s->next.warnings.old_topic_crc != t->topic_crc && !s->must_close &&

@@ -69,6 +69,10 @@ const char *store_access_failure(enum store_access access)
             "in the "
             "broker's log with 'weir config set', after which you may lower them again, or run "
             "'weir remote reclaim --all'" RECLAIM_LEVEL,
+        [STORE_MOVED_COPY] =
+            "this cluster has started from a copy in a new location, so it only reads; if the "
+            "original is gone, run 'weir remote reclaim --all', or stop all nodes and run 'weir "
+            "cluster restore' on each",
     };
 
     return texts[access];

@@ -29,6 +29,7 @@ enum store_access {
     STORE_UNCONFIRMED,
     STORE_USED_BY_OTHER,
     STORE_KEEPS_MORE, /* the heartbeat has a longer default retention */
+    STORE_MOVED_COPY, /* this is a copy in another location, and its original may still exist */
 };
 
 static inline bool store_has_heartbeats(const struct core *c)

@@ -515,8 +515,8 @@ static enum err settle(struct store_recovery *r, struct store *home)
 static void defer(struct store_recovery *r, const char *why)
 {
     log_error(
-        "the disk is too full to replay the journal; partitions stay offline and writes are "
-        "refused until there is room. Delete a topic, or free other space or inodes",
+        "the disk is too full to replay the journal; writes are refused, and partitions may stay "
+        "offline, until there is room. Delete a topic, or free other space or inodes",
         "dir=%s offline_partitions=%zu cause=\"%s\"", r->data_dir, deferred_count(r), why);
     map_for_each(&r->logs, link)
     {

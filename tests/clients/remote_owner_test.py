@@ -176,6 +176,33 @@ def a_topic_deleted_on_a_copy_keeps_its_objects():
             finding(live.at, "remote", "is a copy")
 
 
+def a_copy_leaves_the_store_to_its_stopped_original():
+    with directory() as (store, settings), Node(*settings) as original:
+        for topic in "orders", "other":
+            weir(original.at, "topic", "create", topic, *TIERED)
+            archive(original.at, topic, "a")
+        original.stop()
+        copy = Node(*settings)
+        shutil.copytree(f"{original.data}/data", f"{copy.data}/data")
+        before = topic_keys(store)
+        with copy:
+            weir(copy.at, "topic", "delete", "orders", "--yes")
+            finding(copy.at, "remote", "new location")
+            copy.kill9()
+            copy.start()
+            finding(copy.at, "remote", "new location")
+            assert topic_keys(store) == before and consume(copy.at, "other") == ["a"]
+            copy.stop()
+            original.start()
+            archive(original.at, "other", "b")
+            assert consume(original.at, "orders") == ["a"]
+            original.stop()
+            copy.start()
+            weir(copy.at, "remote", "reclaim", "--all")
+            archive(copy.at, "other", "c")
+            assert consume(copy.at, "other") == ["a", "b", "c"]
+
+
 def a_backup_gets_the_later_records_and_their_schemas():
     with directory() as (store, settings), Node(*settings) as node:
         weir(node.at, "topic", "create", "orders", *TIERED)
@@ -297,6 +324,7 @@ tests.test(a_drill_takes_nothing_from_a_running_cluster)
 tests.test(a_fork_follows_the_log_start_of_its_original)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
+tests.test(a_copy_leaves_the_store_to_its_stopped_original)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)
 tests.test(a_copy_of_three_nodes_deletes_nothing_at_level_4)
 tests.test(a_backup_gets_no_later_topic_without_its_acls)

@@ -112,3 +112,9 @@ void sim_disk_touch(struct sim_disk *d)
         CONTAINER_OF(link, struct sim_inode, link)->is_copy = false;
     }
 }
+
+void sim_disk_keep_times(const struct sim_disk *from, struct sim_disk *to)
+{
+    sim_disk_touch(to);
+    to->tree.modified_ns = from->tree.modified_ns;
+}

@@ -14,5 +14,7 @@ void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, s
                             const char *to_dir);
 /* Gives all files a new modification time, so that a copy looks as if `cp -r` had made it. Before the first call, times are unknown. */
 void sim_disk_touch(struct sim_disk *d);
+/* Makes the copies on `to` look like a volume snapshot of `from`. */
+void sim_disk_keep_times(const struct sim_disk *from, struct sim_disk *to);
 /* Makes a copied file look like an original. */
 void sim_disk_touch_one(struct sim_disk *d, const char *path);

@@ -149,6 +149,36 @@ SCENARIO(tiering_copy_at_level_4_stays_read_only_after_a_restart, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* A volume snapshot looks like the original, so only its longer watch lets the original come first. */
+SCENARIO(tiering_original_comes_before_a_snapshot_after_an_outage, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    set_down(s, true);
+    power_off(s, 0);
+    struct copy c = copy_of(s);
+
+    sim_disk_touch_one(sim_node_disk(c.machine), "/data0/clock");
+    copy_start(s, &c);
+    power_on(s, 0);
+    run_for(s, 3 * SECOND_US);
+    bucket_cut_off(s->model.bucket, s->cluster.brokers[0].machine, true);
+    set_down(s, false);
+    run_for(s, 2 * SECOND_US);
+    bucket_cut_off(s->model.bucket, s->cluster.brokers[0].machine, false);
+    for (int step = 0; !is_known_as(&c, STORE_USED_BY_OTHER); step++) {
+        SCENARIO_CHECK(step < PATIENCE_STEPS && !is_known_as(&c, STORE_GRANTED),
+                       "the snapshot has taken the store");
+        run_for(s, STEP_US);
+    }
+    archive(s, 2);
+    converge(s);
+    copy_stop(&c);
+    config_free(c.config);
+    end(s);
+}
+
+/* The copy is a volume snapshot with the same metadata, which nothing tells from a moved original. */
 SCENARIO(tiering_copy_gives_way_when_its_original_reaches_the_store_again, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 1);
@@ -157,6 +187,7 @@ SCENARIO(tiering_copy_gives_way_when_its_original_reaches_the_store_again, SIM_F
     write_batches(s, 2);
     struct copy c = copy_of(s);
 
+    sim_disk_touch_one(sim_node_disk(c.machine), "/data0/clock");
     write_batches(s, 2);
     copy_start(s, &c);
     WAIT(s, is_known_as(&c, STORE_GRANTED));

@@ -25,6 +25,7 @@ static const char *consequences(const struct copied_directory *d, bool forks)
 {
     if (!forks) {
         return "The copy takes the original's place, so the original must never run again.\n"
+               "It also takes over the object store. To test a backup, use 'weir cluster fork'.\n"
                "What was written after the newest copy of a partition is lost.";
     }
     if (!copied_directory_gets_new_id(d)) {

@@ -1,6 +1,7 @@
-/* tests/sim/operator/new_addresses.c: all nodes of the primary return at other addresses, with their disks. That is no copy.
+/* tests/sim/operator/new_addresses.c: all nodes of the primary return at other addresses, with their disks or with copies of their files.
  *
- * The checks against copies must let the cluster continue, without a command on its directories.
+ * The checks against copies must let the cluster continue, without a command on its directories. Only copied files with a tiered topic
+ * need a reclaim.
  */
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
@@ -9,17 +10,26 @@ bool run_new_addresses(struct estate *e)
 {
     struct site *old = e->primary;
     struct site *moved = estate_add_site(e, old->stage.count);
+    const bool is_tiered = estate_is_tiered(old);
+    const bool copies_files =
+        draw_option(e->run, "copies_files", 60) && !(is_tiered && e->is_level_4);
 
     apps_work(e, 0);
     (estate_chance(e, 50) ? site_shut_down : site_power_off)(old, SITE_ALL);
     for (int i = 0; i < old->stage.count; i++) {
         sim_disk_copy(site_disk(old, i), SITE_DATA, site_disk(moved, i), SITE_DATA);
+        if (!copies_files) {
+            sim_disk_keep_times(site_disk(old, i), site_disk(moved, i));
+        }
     }
     site_free(old);
     model_move(e, old, moved);
     e->primary = moved;
     e->backup.of = e->backup.of == old ? moved : NULL;
     site_power_on(moved, SITE_ALL);
+    if (copies_files && is_tiered) {
+        shell_step(e, moved, "remote reclaim --all");
+    }
     if (e->standby != NULL) {
         shell_step(e, e->standby, estate_text(e, "link alter dr --source %s", moved->addresses));
     }

@@ -1,0 +1,25 @@
+/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not list its process. Private to store_claim.c.
+ *
+ * The functions run on core 0, after the heartbeat was read. They do no I/O.
+ */
+#pragma once
+
+#include "broker/restore/store_claim.h"
+
+enum {
+    COPY_CHANGES = 3
+}; /* this many changes of the heartbeat prove that another cluster is running */
+
+bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process);
+
+/* Updates claim->watch: restarts it and counts a change if the heartbeat is new, and notes if this cluster's metadata is older. */
+void claim_observe(struct store_claim *claim);
+/* The length of a watch of this many half heartbeat intervals. */
+uint64_t claim_watch_us(const struct store_claim *claim, int half_intervals);
+/* True if the heartbeat has not changed during such a watch. */
+bool claim_has_watched(const struct store_claim *claim, int half_intervals);
+
+/* True if this directory cannot show that its cluster wrote the heartbeat: it has moved, or is restored, empty or outdated. */
+bool claim_is_stranger(const struct store_claim *claim);
+/* True if the heartbeat, which must be readable, has a longer default retention, and the operator may not have shortened it. */
+bool claim_keeps_more(const struct store_claim *claim);

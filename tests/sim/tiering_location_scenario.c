@@ -1,0 +1,251 @@
+/* tests/sim/tiering_location_scenario.c: the nodes of a cluster with a tiered topic start on machines with other host names.
+ *
+ * PROMISES  A copy in a new location changes nothing in the bucket until the operator confirms it, even if the original has stopped.
+ *           Neither a new host name alone nor one moved node pauses the uploads.
+ */
+#include "tests/sim/tiering_backup_stage.h"
+
+#include "broker/tiering/store_access.h"
+#include "tests/sim/draws.h"
+
+enum { LONG_WATCH_US = 17 * SECOND_US }; /* with the heartbeats of begin_with_heartbeats() */
+
+enum copy_method { KEEPS_TIMES, SETS_TIMES, OLDER_SNAPSHOT, COPY_METHOD_COUNT };
+
+static void set_host_name(struct stage *s, int broker, const char *name)
+{
+    sim_disk_put_dir(disk_of(s, broker), "/proc");
+    sim_disk_put_dir(disk_of(s, broker), "/proc/sys");
+    sim_disk_put_dir(disk_of(s, broker), "/proc/sys/kernel");
+    sim_disk_put(disk_of(s, broker), "/proc/sys/kernel/hostname", bytes_of(name));
+}
+
+static bool all_have(const struct stage *s, enum store_access access)
+{
+    for (int i = 0; i < s->cluster.count; i++) {
+        if (store_access(node_core(s->cluster.brokers[i].node, 0)) != access) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static uint64_t change_count(const struct stage *s)
+{
+    const struct bucket_counts counts = bucket_counts(s->model.bucket);
+
+    return counts.requests[OBJECT_PUT] + counts.requests[OBJECT_DELETE];
+}
+
+/* Like alter(), but waits for the nodes to start. */
+static void set(struct stage *s, const char *const *settings)
+{
+    WAIT(s, tiered_alter(&s->model, TIERED_TOPIC, settings) == KAFKA_NONE);
+}
+
+static void all_off(struct stage *s)
+{
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_off(s, i);
+    }
+}
+
+static void all_on(struct stage *s)
+{
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_on(s, i);
+    }
+}
+
+static void move_by_copying(struct stage *s, int broker)
+{
+    sim_disk_copy(disk_of(s, broker), "/data0", disk_of(s, broker), "/backup");
+    sim_disk_copy(disk_of(s, broker), "/backup", disk_of(s, broker), "/data0");
+    set_host_name(s, broker, "new\n");
+}
+
+/* Stops the original, and leaves a copy of each of its directories on a machine with another name. */
+static void copy_elsewhere(struct stage *s, enum copy_method method)
+{
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_touch(disk_of(s, i)); /* from here on, files have modification times */
+    }
+    all_on(s);
+    archive(s, 1);
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_copy(disk_of(s, i), "/data0", disk_of(s, i), "/backup");
+    }
+    if (method == OLDER_SNAPSHOT) {
+        all_on(s);
+        for (int i = 0; i < 20; i++) {
+            set(s, SETTINGS("segment.ms", i % 2 ? "7000000" : "8000000"));
+        }
+        archive(s, 1);
+        run_for(s, 5 * SECOND_US);
+        all_off(s);
+        promises_free(s->cluster.promises);
+        s->cluster.promises = promises_new();
+    }
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
+        if (method == SETS_TIMES) {
+            sim_disk_touch(disk_of(s, i));
+        } else if (method == OLDER_SNAPSHOT) {
+            sim_disk_touch_one(disk_of(s, i), "/data0/clock");
+        }
+        set_host_name(s, i, "spare\n");
+    }
+    run_for(s, SECOND_US); /* the original's last requests arrive */
+}
+
+static void confirm(struct stage *s, bool is_offline)
+{
+    const struct command how = terminal(s);
+
+    if (!is_offline) {
+        const struct command_result r = command_run(&how, "remote reclaim --all" ORIGINAL);
+
+        SCENARIO_CHECK(r.status == 0, "the reclaim fails: %s", r.err);
+        return;
+    }
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        const struct command offline = {.machine = s->cluster.brokers[i].machine,
+                                        .arena = how.arena};
+
+        (void)sim_node_restart(offline.machine);
+        SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
+                       "the directory is not restored");
+        (void)cluster_stage_up(&s->cluster, i);
+    }
+}
+
+SCENARIO(tiering_copy_in_a_new_location_waits_for_the_operator, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, draw_option(run, "three_nodes", 50) ? 3 : 1);
+
+    copy_elsewhere(s, (enum copy_method)(run->seed % COPY_METHOD_COUNT));
+    const uint64_t changes = change_count(s);
+
+    all_on(s);
+    set(s, SETTINGS("retention.ms", "1"));
+    for (int round = 0; round < 2; round++) { /* a restart removes the signs of a copy */
+        WAIT(s, all_have(s, STORE_MOVED_COPY));
+        run_for(s, 2 * LONG_WATCH_US);
+        all_off(s);
+        all_on(s);
+    }
+    set(s, SETTINGS("retention.ms", "-1"));
+    write_batches(s, 1);
+    WAIT(s, is_failing_with(s, "new location"));
+    SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
+    confirm(s, draw_option(run, "confirms_offline", 50));
+    WAIT(s, all_have(s, STORE_GRANTED));
+    run_for(s, SECOND_US);
+    all_off(s);
+    all_on(s);
+    archive(s, 2);
+    converge(s);
+    end(s);
+}
+
+/* An empty node has no sign of a copy, so it must learn from the others. */
+SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    const int empty = (int)(run->seed % 3);
+    const struct command how = terminal(s);
+
+    copy_elsewhere(s, KEEPS_TIMES);
+    const uint64_t changes = change_count(s);
+
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY));
+    cluster_stage_empty(&s->cluster, empty);
+    WAIT(s, command_run(&how, "partition move __remote_log_state -p 0 --onto %d,%d,%d" ORIGINAL,
+                        empty, (empty + 1) % 3, (empty + 2) % 3)
+                    .status == 0);
+    WAIT(s, command_run(&how, "partition elect __remote_log_state" ORIGINAL).status == 0);
+    run_for(s, 2 * LONG_WATCH_US);
+    SCENARIO_CHECK(all_have(s, STORE_MOVED_COPY) && change_count(s) == changes,
+                   "the empty node has taken the store over");
+    confirm(s, false);
+    archive(s, 1);
+    converge(s);
+    end(s);
+}
+
+/* The writes of the location file fail for a while, which must delay neither the startup nor the uploads. */
+SCENARIO(tiering_new_host_names_alone_pause_nothing, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
+
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        set_host_name(s, i, "container\n");
+    }
+    all_on(s);
+    sim_disk_fault_add(disk_of(s, 0), &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                               .path_part = "location",
+                                                               .nth = 1,
+                                                               .for_ever = true,
+                                                               .err = ERR_NOSPACE});
+    archive(s, 2);
+    WAIT(s, sim_disk_fault_count(disk_of(s, 0)) > 1);
+    sim_disk_faults_clear(disk_of(s, 0));
+    run_for(s, 10 * SECOND_US);
+    back_up(s);
+    put_back(s); /* this is in place only if the new location was saved */
+    archive(s, 1);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    end(s);
+}
+
+/* One of the moved nodes writes the heartbeat, and may lead again before another node has listed its new process. */
+SCENARIO(tiering_nodes_that_move_one_at_a_time_pause_nothing, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    const struct command how = terminal(s);
+
+    WAIT(s, command_run(&how, "partition move __remote_log_state -p 0 --onto %d" ORIGINAL,
+                        (int)(run->seed % 3))
+                    .status == 0);
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_off(s, i);
+        move_by_copying(s, i);
+        power_on(s, i);
+        WAIT(s, all_have(s, STORE_GRANTED));
+        archive(s, 1);
+    }
+    converge(s);
+    end(s);
+}
+
+/* Without a tiered topic there is nothing to reclaim. */
+SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
+    const struct command how = terminal(s);
+
+    delete_topic(s);
+    WAIT(s, folder_count(s) == 0);
+    WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
+    run_for(s, 10 * SECOND_US);
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        move_by_copying(s, i);
+    }
+    run_for(s, SECOND_US);
+    const uint64_t changes = change_count(s);
+
+    all_on(s);
+    WAIT(s, all_have(s, STORE_USED_BY_OTHER));
+    WAIT(s, strstr(command_run(&how, "backup status" ORIGINAL).err, "backup enable") != NULL);
+    run_for(s, 2 * LONG_WATCH_US);
+    SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
+    WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    end(s);
+}
