@@ -79,6 +79,7 @@ static void finish(struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
 
+    store_claim_image_changed(claim); /* it may have changed during the check */
     if (store_access(c) != STORE_GRANTED) {
         const char *why = store_access_failure(store_access(c));
 

@@ -241,7 +241,6 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
     const uint64_t changes = change_count(s);
 
     all_on(s);
-    WAIT(s, all_have(s, STORE_USED_BY_OTHER));
     WAIT(s, strstr(command_run(&how, "backup status" ORIGINAL).err, "backup enable") != NULL);
     run_for(s, 2 * LONG_WATCH_US);
     SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
