@@ -12,11 +12,11 @@
 #include "tests/sim/script_client.h"
 
 enum {
-    REGISTRY_FULL = 42209, /* the error code; a long run can fill a small broker */
     CLIENTS = 3,
     SHARED_SUBJECTS = 2,
     FIELDS = 3,
     SCHEMAS_MAX = 400,
+    SCHEMAS_THAT_FIT = 50, /* in the smallest broker */
     IMPORT_ID_STEP = 1000, /* more than SCHEMAS_MAX, so that an import never asks for a used id */
     PORT = 9092,
     ROUND_US = 200 * 1000, /* sequences begin at multiples of this, so that they overlap */
@@ -252,6 +252,14 @@ static enum step succeeded(const struct client *c, struct bytes body)
     return REST;
 }
 
+/* A long run can fill a small broker's registry, but not before it has many schemas. */
+static bool is_full(const struct registry_model *m, struct bytes body)
+{
+    static const char text[] = "The registry is full";
+
+    return m->count >= SCHEMAS_THAT_FIT && memmem(body.at, body.len, text, strlen(text)) != NULL;
+}
+
 static bool is_allowed_refusal(const struct client *c, const struct registry_request_response *rs)
 {
     const bool is_read = c->step == GET_BY_ID || c->step == LOOK_UP;
@@ -259,7 +267,7 @@ static bool is_allowed_refusal(const struct client *c, const struct registry_req
     return rs->status >= 500 || (rs->status == 404 && is_read && c->entry->may_be_gone) ||
            (rs->status == 409 && c->step == REGISTER && c->entry->shared >= 0) ||
            (rs->status == 422 && c->step == REUSE_ID) ||
-           (rs->status == 422 && number_after(rs->body, "\"error_code\":") == REGISTRY_FULL) ||
+           (rs->status == 422 && !is_read && is_full(c->model, rs->body)) ||
            (rs->status == 422 && !c->registry_existed); /* the feature level may be too low */
 }
 

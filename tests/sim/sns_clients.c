@@ -83,6 +83,7 @@ struct sns_clients {
     struct arena arena; /* memory for one step */
     struct sns_model model;
     struct client clients[CLIENTS];
+    bool has_full_disks;
     bool has_level_5, has_level_7, is_sending_letters, is_set_up, is_finishing, is_stopping;
     bool may_have_late_letters; /* a send was repeated, so its first attempt may still arrive */
     int brief_messages_left; /* until the subscriber changes its filter; its queue has no consumer meanwhile */
@@ -145,7 +146,8 @@ static void end_request(struct client *c)
              BYTES_ARG(c->link.body));
     SCENARIO_CHECK((status != 400 && status != 404) || !c->all->is_set_up ||
                        response_has(c, "feature level") || response_has(c, "already a task") ||
-                       response_has(c, "Only active tasks") || response_has(c, "<Code>Throttling<"),
+                       response_has(c, "Only active tasks") ||
+                       (c->all->has_full_disks && response_has(c, "<Code>Throttling<")),
                    "client %d got status %d: %.*s", c->role, status, BYTES_ARG(c->link.body));
     c->succeeded = NULL;
     c->wake_us = now_us(c) + (status == HTTP_OK ? 0 : RETRY_US);
@@ -629,6 +631,11 @@ struct sns_clients *sns_clients_new(struct cluster_stage *s, bool has_level_5, b
     all->has_level_5 = has_level_5;
     all->has_level_7 = has_level_7;
     return all;
+}
+
+void sns_clients_expect_full_disks(struct sns_clients *all)
+{
+    all->has_full_disks = true;
 }
 
 void sns_clients_free(struct sns_clients *all)

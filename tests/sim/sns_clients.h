@@ -20,6 +20,8 @@ struct sns_model;
  * task recognize the copies of a cancelled one, so below it the task of the FIFO queue is never cancelled. Only at level 7 do
  * they change where a subscription with a RedrivePolicy puts its large messages. */
 struct sns_clients *sns_clients_new(struct cluster_stage *s, bool has_level_5, bool has_level_7);
+/* From now on, a publisher may be throttled. */
+void sns_clients_expect_full_disks(struct sns_clients *all);
 void sns_clients_free(struct sns_clients *all);
 const struct sns_model *sns_clients_model(const struct sns_clients *all);
 /* For sim_run_until(): are the topics, queues and subscriptions there? */

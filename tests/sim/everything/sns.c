@@ -63,6 +63,9 @@ static void start(struct world *w, void *state)
 
     s->has_cursors = image_allows(image, FEATURE_LEVEL_7);
     s->clients = sns_clients_new(&w->cluster, image_allows(image, FEATURE_LEVEL_5), s->has_cursors);
+    if (world_has(w, "full_disks")) {
+        sns_clients_expect_full_disks(s->clients);
+    }
     if (has_api(w)) {
         (void)sim_run_until(w->sim, sns_clients_are_set_up, s->clients, SET_UP_US);
     }
