@@ -365,9 +365,13 @@ SCENARIO(forced_recovery_follows_the_loss_of_the_only_copy, SIM_FEW_SEEDS)
     if (which == IS_LOST_TOO) {
         takeover_power_on(&s, stale);
     }
-    /* Other partitions may be on the same two brokers. */
+    /* Other partitions may be on the same two brokers. Their election is refused until the stale one has registered. */
     for (int32_t p = 1; p < NODE_TOPIC_PARTITIONS; p++) {
-        (void)elect_partition(&s, survivor, ELECTION_UNCLEAN, -1, p);
+        if (elect_partition(&s, survivor, ELECTION_UNCLEAN, -1, p).error_code ==
+            KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE) {
+            sim_run_for(run->sim, CONTROLLER_US);
+            (void)elect_partition(&s, survivor, ELECTION_UNCLEAN, -1, p);
+        }
     }
     cluster_stage_read_again(&s);
     check_resynchronised(&s, &b);
