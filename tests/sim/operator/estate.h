@@ -20,6 +20,8 @@ enum {
 
 enum topic { PLAIN, TIERED, COMPACTED, TRANSACTIONAL, EXPIRING, TOPIC_COUNT };
 
+#define NEWCOMER_PREFIX "newcomers-" /* of the groups that never commit (newcomers.h) */
+
 struct estate {
     struct scenario_run *run;
     struct sim *sim;

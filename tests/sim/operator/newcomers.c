@@ -57,7 +57,7 @@ struct newcomer newcomer_add(struct estate *e, bool leaves)
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
     struct newcomer n;
 
-    (void)snprintf(n.group, sizeof(n.group), "newcomers-%" PRIu64, sim_now(e->sim));
+    (void)snprintf(n.group, sizeof(n.group), NEWCOMER_PREFIX "%" PRIu64, sim_now(e->sim));
     apps_must_work(e);
     while (!send_heartbeat(e->primary, n.group, JOINS) ||
            fetch_offsets(e, &n).len < e->partition_count) {

@@ -63,6 +63,21 @@ struct command_result shell_try(struct estate *e, const struct site *s, const ch
     return run(e, s, line, (struct command){0});
 }
 
+/* The manual's remedy for an unused group that is behind a trim on the standby. The applications' groups stay. */
+static void delete_unused_groups(struct estate *e)
+{
+    struct bytes names = bytes_of(shell_try(e, e->primary, "group list -o name").out);
+
+    while (names.len > 0) {
+        const struct bytes name = bytes_take_until(&names, '\n');
+
+        if (bytes_starts_with(name, BYTES(NEWCOMER_PREFIX))) {
+            (void)shell_try(e, e->primary,
+                            estate_text(e, "group delete %.*s --yes", BYTES_ARG(name)));
+        }
+    }
+}
+
 static const char *repeat(struct estate *e, const struct site *s, const char *line,
                           shell_remedy *remedy)
 {
@@ -86,6 +101,9 @@ static const char *repeat(struct estate *e, const struct site *s, const char *li
             const char *name = strstr(r.err, SNAPSHOTS_OF) + strlen(SNAPSHOTS_OF);
 
             line = estate_text(e, "%s --from=%.*s", line, (int)strcspn(name, ";"), name);
+        }
+        if (strstr(r.out, "a group had not finished at the checkpoint") != NULL) {
+            delete_unused_groups(e);
         }
         SCENARIO_CHECK(sim_now(e->sim) < end_us,
                        "weir %s keeps failing on cluster %d with status %d:\n%s%s%s", line,
