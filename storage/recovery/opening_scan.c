@@ -4,12 +4,17 @@
  *          A bad batch below this floor is corruption. If a later segment or journal entry gives a position to resume at, the scan
  *          continues there, and reads of the range get ERR_CORRUPT. Otherwise the log's end is unknown: it opens with ERR_CORRUPT,
  *          and is readable up to the bad batch. A bad batch past the floor is a torn write and is truncated.
+ * SKIPPING A repair restores only bytes. So a corrupt batch whose header is still usable is added to the producer state like any other.
  * EPOCHS   No checksum covers a batch's leader epoch. If a corrupt, higher one were believed, all later batches would be out of order.
  *          So a new epoch is compared with that of the next batch first.
  */
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/recovery/opening.h"
+
+#include <limits.h>
+
+enum { CORRECTED_BYTES_MAX = 96 }; /* covers a batch header, and a whole transaction marker */
 
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what)
 {
@@ -119,9 +124,9 @@ static bool below_floor(const struct opening *o, int64_t base, uint64_t position
            (base == o->floor.base && position < o->floor.position);
 }
 
-/* Returns true if the header of the corrupt batch leads to a valid batch, or to the start of the journal entry `journaled`, which may
- * be NULL. This is tried only for a data batch of the current epoch, because skipping it hides no state. */
-static bool is_followed(const struct opening *o, const struct segment *g,
+/* Returns true if the header of the corrupt batch leads to a valid batch, to the next segment, or to the start of the journal entry
+ * `journaled`, which may be NULL. This is tried only in the current epoch, and not for an internal entry. */
+static bool is_followed(const struct opening *o, const struct segment *g, int64_t next_base,
                         const struct recovered_entry *journaled, struct recovered_entry *out)
 {
     char path[ENV_PATH_BYTES];
@@ -138,19 +143,62 @@ static bool is_followed(const struct opening *o, const struct segment *g,
     }
     bool follows = env_read(o->env, c.file, header, sizeof(header), c.position, &got) == OK &&
                    batch_header_read((struct bytes){header, got}, &h) == OK &&
-                   !batch_is_control(&h) && h.last_offset_delta >= 0 &&
-                   h.base_offset == o->log->end.offset && h.leader_epoch == plog_epoch(o->log) &&
-                   batch_size(&h) <= c.size - c.position;
+                   h.last_offset_delta >= 0 && h.base_offset == o->log->end.offset &&
+                   h.leader_epoch == plog_epoch(o->log) && batch_size(&h) <= c.size - c.position;
     if (follows) {
         *out = (struct recovered_entry){.position = c.position + batch_size(&h),
                                         .offset = batch_next_offset(&h)};
         segment_scan_seek(&c, out->position, out->offset);
         follows = (journaled != NULL && journaled->position == out->position &&
                    journaled->offset == out->offset) ||
+                  (out->position == c.size && out->offset == next_base) ||
                   segment_scan_next(&c, &next) == OK;
     }
     segment_scan_close(&c);
     return follows;
+}
+
+/* Returns true if one flipped bit near the start of the batch explains its wrong checksum, and corrects that bit. */
+static bool correct_bit(uint8_t *batch, size_t len)
+{
+    for (size_t at = BATCH_CRC_FROM - sizeof(uint32_t); at < MIN(len, (size_t)CORRECTED_BYTES_MAX);
+         at++) {
+        for (int bit = 0; bit < CHAR_BIT; bit++) {
+            batch[at] ^= (uint8_t)(1U << bit);
+            if (batch_crc_ok((struct bytes){batch, len})) {
+                return true;
+            }
+            batch[at] ^= (uint8_t)(1U << bit);
+        }
+    }
+    return false;
+}
+
+/* Adds the corrupt batch that is_followed() has accepted, and that ends at the position `end`. Returns ERR_CORRUPT if its state is
+ * unknown. A data batch needs only its header. is_followed() has confirmed the fields before the producer's, and the record count comes
+ * after them, so a damaged range that reaches into the header from either side is noticed. */
+static enum err take_corrupt(struct opening *o, struct segment *g, int file, uint64_t end)
+{
+    const size_t len = (size_t)(end - g->summary.bytes);
+    uint8_t *memory = mem_alloc(len);
+    struct batch b = {.bytes = {memory, len}};
+    const struct batch_header *h = &b.header;
+    size_t got = 0;
+
+    if (memory == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a corrupt batch of %zu bytes", len);
+    }
+    enum err e = env_read(o->env, file, memory, len, g->summary.bytes, &got);
+    if (e == OK) {
+        const bool is_exact = got == len && correct_bit(memory, len);
+        const bool is_usable = got == len && batch_header_read(b.bytes, &b.header) == OK &&
+                               (is_exact || (!batch_is_control(h) && h->record_count > 0 &&
+                                             h->record_count - 1 <= h->last_offset_delta));
+
+        e = is_usable ? opening_take(o, g, &b) : ERR_CORRUPT;
+    }
+    mem_free(memory);
+    return e;
 }
 
 /* Rebuilds the segment header. Not possible for the first segment of a log that does not begin at offset 0. */
@@ -208,7 +256,12 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     }
     opening_report(o, g->summary.base_offset, position,
                    position >= c->size ? "unexpected end of file" : err_crumb());
-    if (is_followed(o, g, resume_at, &after)) {
+    const enum err e = is_followed(o, g, next_base, resume_at, &after)
+                           ? take_corrupt(o, g, c->file, after.position)
+                           : ERR_CORRUPT;
+
+    TRY(e == ERR_CORRUPT ? OK : e);
+    if (e == OK) {
         resume_at = &after;
     } else if (next_base < 0 && plog_note(l).len > 0) {
         /* The range may hide internal entries, and no later segment header counts them. A replica would get wrong Raft indexes. */
