@@ -2,7 +2,8 @@
  *
  * With priorities or due times, the position does not say which deleted offsets were unfinished, and the index forgets them. So
  * the backlog is measured before and after the log start moves. After a failover, for example, there is no such measurement. All
- * deleted offsets from the slowest band's position on are then counted, which may include finished records of a higher priority.
+ * deleted offsets from the floor of the saved position on are then counted, which may include finished records. To keep those few,
+ * each save raises that floor to the lowest record that may not have been yielded.
  * An estimated measurement also errs on the high side, so that a loss is never shown as zero.
  */
 #include "broker/queues/share_removal.h"
@@ -101,7 +102,8 @@ void share_removal_begin(struct share_partition *sp)
         sp->removal = (struct share_removal){.measured_us = sp->partition->core->now_us,
                                              .backlog = bands_backlog(sp->bands, end),
                                              .end = end,
-                                             .taken = sp->taken};
+                                             .taken = sp->taken,
+                                             .saved_floor = sp->removal.saved_floor};
     }
 }
 
@@ -114,21 +116,20 @@ void share_removal_end(struct share_partition *sp)
     }
 }
 
-static int64_t slowest_offset(const struct bands_position *position)
+/* The bands' offsets do not show delayed records that were skipped, and the reader may have forgotten the deleted ones already. */
+static int64_t unfinished_from(const struct share_partition *sp)
 {
-    int64_t offset = position->bands[0].offset;
+    const struct bands_position *position = bands_position(sp->bands);
 
-    for (int band = 1; position->order == BANDS_PRIORITY && band < BANDS_MAX; band++) {
-        offset = MIN(offset, position->bands[band].offset);
-    }
-    return MAX(offset, position->floor);
+    return MAX(position->floor, position->order == BANDS_PRIORITY ? sp->removal.saved_floor
+                                                                  : position->bands[0].offset);
 }
 
 void share_removal_count(struct share_partition *sp, int64_t log_start)
 {
     const struct bands_position *position = bands_position(sp->bands);
     struct share_removal *before = &sp->removal;
-    int64_t count = log_start - MAX(slowest_offset(position), sp->log_start) -
+    int64_t count = log_start - MAX(unfinished_from(sp), sp->log_start) -
                     offset_set_remove(&sp->state.ahead, 0, log_start);
 
     if (before->measured_us != 0 && log_start <= before->end &&
@@ -145,11 +146,15 @@ void share_removal_count(struct share_partition *sp, int64_t log_start)
     sp->state.wants_save = sp->state.wants_save || log_start > MAX(position->floor, sp->log_start);
 }
 
-struct bands_position share_removal_position(const struct share_partition *sp)
+struct bands_position share_removal_position(struct share_partition *sp)
 {
     struct bands_position position = *bands_position(sp->bands);
 
-    position.floor = MAX(position.floor, sp->log_start);
+    /* The floor must not pass deleted records that are not counted yet. */
+    if (sp->log_start == partition_log_start_min(sp->partition)) {
+        sp->removal.saved_floor = MAX(sp->removal.saved_floor, bands_lowest_pending(sp->bands));
+    }
+    position.floor = MAX(MAX(position.floor, sp->removal.saved_floor), sp->log_start);
     for (int band = 0; band < BANDS_MAX; band++) {
         position.bands[band].offset = MAX(position.bands[band].offset, position.floor);
     }

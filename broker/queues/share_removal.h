@@ -20,6 +20,8 @@ struct share_removal {
     uint64_t measured_us; /* 0 if there is no measurement */
     struct bands_backlog backlog;
     int64_t end, taken; /* the high watermark and share_partition.taken at that time */
+    int64_t
+        saved_floor; /* not part of the measurement: the bands have yielded every record below it */
 };
 
 /* Returns the lowest offset that retention.ms must keep for this group, or INT64_MAX if it need not keep any. */
@@ -29,5 +31,6 @@ void share_removal_begin(struct share_partition *sp);
 void share_removal_end(struct share_partition *sp);
 /* Called by share_partition_refresh() when the log start has moved. Counts the deleted records that the group had not reached. */
 void share_removal_count(struct share_partition *sp, int64_t log_start);
-/* The position to be saved. It is past the deleted records, so that the next leader does not count them again. */
-struct bands_position share_removal_position(const struct share_partition *sp);
+/* The position to be saved. It is past the deleted records, so that the next leader does not count them again. Its floor
+ * also passes the records that were yielded, so that the next leader does not count finished ones. */
+struct bands_position share_removal_position(struct share_partition *sp);

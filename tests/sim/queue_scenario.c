@@ -4,6 +4,9 @@
  */
 #include "broker/core/node.h"
 #include "broker/partition/partition.h"
+#include "broker/queues/share_events.h"
+#include "broker/queues/share_leader.h"
+#include "schema/delete_records.h"
 #include "tests/sim/expiry_model.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/queue_stage.h"
@@ -203,6 +206,42 @@ SCENARIO(a_limited_queue_deletes_only_finished_segments, SIM_FEW_SEEDS)
         .deletes_finished = true, .depth_max = depth, .ledger.overflow_depth = depth};
     begin(q, run, draw_brokers(run));
     make_trouble(q, false);
+    finish(q);
+}
+
+/* The group has passed the first job, and is not loaded when that job is deleted. */
+SCENARIO(a_queue_counts_a_trimmed_delayed_job_after_a_reload, SIM_FEW_SEEDS)
+{
+    struct queue_stage *q = ARENA_NEW(run->arena, struct queue_stage);
+    struct delete_records_request_partition first = {.offset = 1};
+    struct delete_records_request_topic topic = {.name = BYTES(QUEUE_TOPIC),
+                                                 .partitions = {&first, 1}};
+    struct delete_records_request rq = {.topics = {&topic, 1}, .timeout_ms = 1000};
+    struct delete_records_response rs;
+
+    *q = (struct queue_stage){
+        .cluster = ARENA_NEW(run->arena, struct cluster_stage),
+        .replicas = 1,
+        .is_queue_topic = true,
+        .pause_us_max = SECOND_US / 4,
+        .ledger = {.features = QUEUE_DELAYS | QUEUE_TRIMS, .job_count = JOBS, .producer_count = 1}};
+    *q->cluster = (struct cluster_stage){.run = run, .count = 1, .settings = broker_settings};
+    q->admin = q->owner = script_client_begin(q->cluster);
+    queue_stage_set(q);
+    q->ledger.jobs[0][0].delay_ms = FINISH_SECONDS * 1000;
+    queue_stage_start(q, NULL);
+    sim_run_for(run->sim, (uint64_t)TROUBLE_SECONDS * SECOND_US);
+
+    const struct partition *p = script_replica(q->admin, 0, QUEUE_TOPIC, 0);
+
+    (void)core_act_as(p->core);
+    share_leader_reload(share_leader_active(p), "test");
+    (void)core_act_as(NULL);
+    q->ledger.trimmed[0] = first.offset;
+    SCENARIO_CHECK(script_try(q->admin, 0, API_DELETE_RECORDS, &rq, &rs),
+                   "the trim has no response");
+    wait_until_drained(q);
+    queue_stage_watch(q);
     finish(q);
 }
 

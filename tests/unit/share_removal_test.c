@@ -1,4 +1,6 @@
 /* tests/unit/share_removal_test.c: unfinished records that retention or a trim deletes are held back, dead-lettered or counted. */
+#include "broker/queues/share_events.h"
+#include "broker/queues/share_leader.h"
 #include "schema/delete_records.h"
 #include "tests/sim/share_requests.h"
 
@@ -167,6 +169,35 @@ TEST(share_records_that_were_removed_before_the_load_are_counted_once)
     CHECK_EQ(stage_describe(&t).lag, 5);
     CHECK_EQ(removed(&t), 0);
     trio_free(&t);
+}
+
+/* The group has passed the delayed records, and the log start moves while no leader has loaded the group. */
+TEST(share_delayed_records_that_were_removed_before_the_load_are_counted)
+{
+    for (int is_finished = 0; is_finished <= 1; is_finished++) {
+        struct trio t = {.count = 1, .arena = arena};
+
+        stage_start(&t, PAIRS(QUEUE), NULL);
+        stage_produce(&t,
+                      (struct stage_batch){.count = 3, .headers = PAIRS("weir-delay-ms", "60000")});
+        stage_produce(&t, (struct stage_batch){.count = 10});
+        stage_settle(&t, stage_fetch(&t, "a", 20, 5000), SHARE_ACK_ACCEPT);
+        if (is_finished) {
+            stage_run_ms(&t, 61000);
+            stage_settle(&t, stage_fetch(&t, "a", 20, 5000), SHARE_ACK_ACCEPT);
+        }
+        struct partition *p = stage_enter_partition(&t, 0);
+
+        share_leader_reload(share_leader_active(p), "test");
+        trio_leave(p->core);
+        trim(&t, 3);
+        CHECK_EQ(stage_describe(&t).depth.scheduled, 0);
+        CHECK_EQ(removed(&t), is_finished ? 0 : 3);
+        stage_restart(&t);
+        CHECK_EQ(stage_describe(&t).lag, 0);
+        CHECK_EQ(removed(&t), 0);
+        trio_free(&t);
+    }
 }
 
 TEST(share_retries_outlast_their_retention_time)

@@ -298,6 +298,27 @@ const struct bands_position *bands_position(const struct bands_reader *r)
     return &r->position;
 }
 
+int64_t bands_lowest_pending(const struct bands_reader *r)
+{
+    int64_t lowest = INT64_MAX;
+    uint64_t generation;
+
+    if (r->position.order != BANDS_PRIORITY) {
+        return MAX(r->position.bands[0].offset, r->position.floor);
+    }
+    if (r->is_merging || !list_linked(&r->listener.link) ||
+        band_index_table(r->index, &generation) == NULL || generation != r->generation) {
+        return r->position.floor;
+    }
+    for (int i = 0; i < BANDS_MAX; i++) {
+        lowest = MIN(lowest, r->position.bands[i].offset);
+        if (skipped_count(&r->bands[i]) > 0) {
+            lowest = MIN(lowest, skipped_at(&r->bands[i], 0)->block);
+        }
+    }
+    return MAX(lowest, r->position.floor);
+}
+
 static void woken(struct band_listener *l)
 {
     struct bands_reader *r = CONTAINER_OF(l, struct bands_reader, listener);

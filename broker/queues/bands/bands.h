@@ -69,6 +69,9 @@ void bands_close(struct bands_reader *r);
 /* Returns the reader's position, which both bands_take() and bands_peek() change. The caller may store the position at any time. It
  * must store the position together with the first state change of a record that it has taken. */
 const struct bands_position *bands_position(const struct bands_reader *r);
+/* Returns an offset below which the reader has nothing left to yield, delayed records included. It is cheap, but may be too low: by up
+ * to one index block, or by more while the index is not ready. */
+int64_t bands_lowest_pending(const struct bands_reader *r);
 
 /* Switches the reader to `order`, without repeating or dropping a record. It is cheap; call it before bands_peek(). Most switches are
  * immediate. Two may be deferred: PRIORITY to PLAIN, and, below FEATURE_LEVEL_2, PRIORITY to IN ORDER. These two wait until no record
