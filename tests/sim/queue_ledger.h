@@ -79,7 +79,7 @@ struct job {
     int32_t accepts;  /* accepts that were sent and not definitely rejected */
     bool rejected;    /* a reject was sent */
     bool overtaken;   /* a later job of its key was delivered although this one had not ended */
-    bool is_accepted; /* an accept was confirmed before its lock could expire */
+    bool is_accepted; /* an accept was confirmed before its lock could end */
     bool is_dead;     /* the job is in the dead-letter topic */
 };
 
