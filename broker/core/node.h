@@ -84,6 +84,7 @@ struct node {
     _Atomic bool is_restoring;             /* restored or forked, and has not fully rejoined */
     _Atomic size_t peer_granted_bytes;     /* broker/peers/peer_capacity.c */
     _Atomic size_t fetch_session_count;    /* broker/partition/fetch_session.c */
+    _Atomic uint32_t share_session_serial; /* broker/coordinators/share/share_session.c */
     _Atomic size_t telemetry_points_bytes; /* broker/telemetry/telemetry_core.c */
     struct descriptors descriptors;
     struct memory_budget memory;

@@ -132,6 +132,8 @@ struct share_part {
 struct share_call {
     struct core *core;
     struct bytes group, member;
+    /* The serial number of the member's session, or 0. A release skips the locks of later sessions. */
+    uint32_t session;
     struct bytes client_id; /* for the history of dead letters; may be null */
     /* The user, who has Read on the topics of all parts; NULL for a broker's own call. */
     const struct caller *caller;

@@ -120,6 +120,7 @@ struct share_span {
         *key;           /* the key that this span blocks, if any; such a span has a single record */
     char *history;      /* the span's failed attempts as text, or NULL */
     int32_t first_size; /* size of the span when its records were first delivered */
+    uint32_t session;   /* share_call.session of the last delivery; not stored */
     int16_t delivery_count;
     uint8_t state; /* enum share_record_state */
     uint8_t cause; /* enum share_cause */
@@ -283,5 +284,6 @@ struct share_acks {
 /* Applies all acknowledgements or none. After INVALID_RECORD_STATE, *message is a string literal with the reason. */
 enum kafka_error share_spans_acknowledge(struct share_spans *s, const struct share_acks *acks,
                                          struct share_time now, const char **message);
-/* Releases all locks of the member. The delivery counts stay raised, but there is no back-off. */
-void share_spans_release_all(struct share_spans *s, struct bytes member, struct share_time now);
+/* Releases the member's locks, except those of sessions after `session`. The delivery counts stay raised, but there is no back-off. */
+void share_spans_release_all(struct share_spans *s, struct bytes member, uint32_t session,
+                             struct share_time now);

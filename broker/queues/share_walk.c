@@ -82,6 +82,7 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
         share_spans_lock(w->state, span, &w->holder);
     }
     if (!w->state->failed && span != NULL) {
+        span->session = w->part->call->session;
         w->fresh = is_plain ? span : NULL;
         w->priority = span->priority;
         reply_add(w, range, span);

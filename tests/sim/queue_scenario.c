@@ -10,6 +10,7 @@
 #include "tests/sim/expiry_model.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/queue_stage.h"
+#include "tests/sim/script_records.h"
 
 enum {
     SECOND_US = 1000 * 1000,
@@ -131,6 +132,53 @@ SCENARIO(a_queue_leader_without_a_majority_delivers_nothing, SIM_FEW_SEEDS)
         sim_net_heal_all(run->sim);
     }
     finish(q);
+}
+
+static void count_delivery(void *context, const struct script_record *r)
+{
+    int *deliveries = context;
+
+    (void)r;
+    (*deliveries)++;
+}
+
+/* The broker is paused, so it sees the end of the old connection and the first fetch of the new one together. */
+SCENARIO(a_closed_connection_releases_no_lock_of_a_later_session, SIM_FEW_SEEDS)
+{
+    enum { ROUNDS = 12, PAUSE_US = 50 * 1000 };
+    const struct batch_builder_record job = {.value = BYTES("job")};
+    struct cluster_stage s = {.run = run, .count = 1, .settings = broker_settings};
+    struct script_client *c = script_client_begin(&s);
+
+    script_create(c, &(struct script_topic){.name = QUEUE_TOPIC, .partitions = 1, .replicas = 1});
+    for (int i = 0; script_try_join(c, 1, QUEUE_GROUP, QUEUE_TOPIC) != KAFKA_NONE; i++) {
+        SCENARIO_CHECK(i < FINISH_SECONDS, "no coordinator accepts a member");
+        sim_run_for(run->sim, SECOND_US);
+    }
+    sim_run_for(run->sim, SECOND_US);
+    for (int round = 0; round < ROUNDS; round++) {
+        const char *host = (const char *)arena_format(run->arena, "10.0.4.%d", round + 1).at;
+        const char *topic = (const char *)arena_format(run->arena, "jobs-%d", round).at;
+        struct script_client *old = script_client_new(&s, host, NULL);
+        int deliveries = 0;
+        struct script_reader reader = {
+            .topic = topic, .take = count_delivery, .context = &deliveries};
+
+        script_create(c, &(struct script_topic){.name = topic, .partitions = 1, .replicas = 1});
+        SCENARIO_CHECK(script_try_share_fetch(old, QUEUE_GROUP, &reader) == KAFKA_NONE &&
+                           script_try_produce(c, topic, 0, &job, 1).error == KAFKA_NONE,
+                       "the queue does not work");
+        sim_node_pause(s.brokers[0].machine, PAUSE_US);
+        script_client_free(old);
+        for (int i = 0; i < 2; i++) {
+            SCENARIO_CHECK(script_try_share_fetch(c, QUEUE_GROUP, &reader) == KAFKA_NONE,
+                           "a fetch fails");
+            sim_run_for(run->sim, PAUSE_US);
+        }
+        SCENARIO_CHECK(deliveries == 1, "job %d is delivered %d times within its lock", round,
+                       deliveries);
+    }
+    script_client_end(c);
 }
 
 /* Due times are wall-clock times, so no clock faults are injected. */

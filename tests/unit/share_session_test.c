@@ -2,6 +2,7 @@
 #include "broker/coordinators/share/share_session.h"
 
 #include "base/mem.h"
+#include "broker/core/node.h"
 #include "tests/harness/test.h"
 
 #define GROUP  BYTES("g")
@@ -14,6 +15,8 @@ static struct core *bare_core(struct arena *arena, struct env *env)
 
     CHECK(c != NULL);
     c->env = env;
+    c->node = ARENA_NEW(arena, struct node);
+    CHECK(c->node != NULL);
     return c;
 }
 

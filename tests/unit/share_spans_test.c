@@ -253,7 +253,7 @@ static void acknowledge(struct world *w, int member)
 
 static void release_all(struct world *w, int member)
 {
-    share_spans_release_all(&w->state, member_name(member), now(w));
+    share_spans_release_all(&w->state, member_name(member), 0, now(w));
     for (int64_t i = 0; i < RECORDS; i++) {
         if (holds(w, member, i)) {
             model_retry(w, &w->model.at[i], false);
@@ -419,6 +419,29 @@ TEST(share_state_agrees_with_its_model_through_reloads_and_failed_allocations)
     }
 }
 
+TEST(share_state_keeps_the_locks_of_later_sessions)
+{
+    static const uint32_t sessions[] = {1, UINT32_MAX - 1, 0, UINT32_MAX, 2};
+    const struct share_holder holder = {.member = BYTES("a")};
+    struct share_settings settings = {.delivery_limit = 5};
+    struct share_spans s;
+    size_t memory = 0;
+
+    share_spans_init(&s, &settings, &memory, 1);
+    for (int64_t i = 0; i < (int64_t)COUNT_OF(sessions); i++) {
+        struct share_span *span = share_spans_add(&s, i, i, 0);
+
+        share_spans_lock(&s, span, &holder);
+        span->session = sessions[i];
+    }
+    share_spans_release_all(&s, holder.member, UINT32_MAX, (struct share_time){0});
+    CHECK_EQ(s.records[SHARE_RECORD_LOCKED], 2);
+    CHECK(span_is_held(share_spans_from(&s, 0)) && span_is_held(share_spans_from(&s, 4)));
+    share_spans_release_all(&s, holder.member, 2, (struct share_time){0});
+    CHECK_EQ(s.records[SHARE_RECORD_LOCKED], 0);
+    share_spans_deinit(&s);
+}
+
 TEST(share_state_forgets_removed_records_but_not_locks_and_dead_letters)
 {
     struct share_settings settings = {.delivery_limit = 5, .dead_letter_topic = BYTES("dlq.a")};
@@ -497,7 +520,7 @@ TEST(share_state_with_unlimited_attempts_pauses_and_stops_counting_at_the_larges
     for (int attempt = 1; attempt < INT16_MAX + 10; attempt++) {
         share_spans_lock(&s, span, &holder);
         CHECK_EQ(span->delivery_count, MIN(attempt, INT16_MAX));
-        share_spans_release_all(&s, holder.member, at);
+        share_spans_release_all(&s, holder.member, 0, at);
         CHECK_EQ(s.records[attempt < 5 ? SHARE_RECORD_AVAILABLE : SHARE_RECORD_WAITING], 1);
         at.wall_ms += 10;
         share_spans_advance(&s, at, 1);

@@ -304,6 +304,7 @@ static bool update_partitions(struct share_request *r, struct share_session *s)
 static struct share_session *use_session(struct share_request *r, struct share_session *s)
 {
     r->has_session = true;
+    r->call.session = s->serial;
     r->lock_ms = share_session_lock_ms(s, r->rq->image);
     if (r->epoch == SHARE_SESSION_CLOSE) {
         (void)merge(r, s); /* an exhausted arena closes the connection */
@@ -418,6 +419,7 @@ static void open_session(struct share_request *r, struct share_session *old)
         continue_with(r, s);
         return;
     }
+    r->call.session = s->serial;
     r->lock_ms = share_session_lock_ms(s, r->rq->image);
     /* This array is most of the request's memory, so it must be counted before the core reads
      * further requests. */

@@ -203,6 +203,7 @@ static void release_due(struct timer *t)
     s->release = (struct share_call){.core = s->core,
                                      .group = s->group,
                                      .member = s->member,
+                                     .session = s->serial,
                                      .parts = parts,
                                      .count = s->count,
                                      .done = released};
@@ -289,6 +290,7 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
     s->group = (struct bytes){memcpy(text, group.at, group.len), group.len};
     s->member = (struct bytes){memcpy(text + group.len, member.at, member.len), member.len};
     s->opened_us = c->now_us;
+    s->serial = ++c->node->share_session_serial;
     s->epoch = 1;
     s->watch = (struct close_watch){.closed = connection_closed, .moved = connection_moved};
     close_watch_add(close_watches, &s->watch);

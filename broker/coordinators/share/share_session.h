@@ -25,6 +25,7 @@ struct share_session {
     int32_t epoch;                         /* the epoch expected in the next request */
     struct share_partition_id *partitions; /* sorted */
     int32_t count;
+    uint32_t serial; /* higher for sessions that the node opens later; wraps around */
 
     /* Private to share_session.c. */
     struct core *core; /* NULL while the session moves between cores */
