@@ -9,6 +9,7 @@
 
 #include "base/env_linux.h"
 #include "base/env_linux_exit.h"
+#include "base/env_linux_path.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/cluster/bootstrap_config.h"
@@ -271,6 +272,7 @@ static int run_in(struct env *env, const struct broker_options *o)
 {
     uint64_t began_us = env_now_us(env), files = env_linux_files_max();
     uint64_t memory = memory_bytes(o->config);
+    char given_dir[ENV_PATH_BYTES], resolved_dir[ENV_PATH_BYTES];
     struct network network;
     struct bootstrap_config bootstrap_config = {.seed_count = 0};
     struct node_options options = {
@@ -296,6 +298,10 @@ static int run_in(struct env *env, const struct broker_options *o)
     options.core_count = core_count(o->config, memory);
     enum err e = check_memory(memory);
     e = e == OK ? settle(env, o, &options.data_dir, &bootstrap_config) : e;
+    if (e == OK && bytes_to_cstr(options.data_dir, given_dir, sizeof(given_dir)) == OK) {
+        env_linux_resolve_path(given_dir, resolved_dir);
+        options.resolved_data_dir = resolved_dir;
+    }
     options.voter_count = bootstrap_config.voters.count;
     options.seed_count = bootstrap_config.seed_count;
     options.seeds_begin = bootstrap_config.begins ? &bootstrap_config.cluster : NULL;

@@ -81,6 +81,8 @@ enum err node_new(const struct node_options *options, struct node **out)
     n->is_controller =
         config_list_has(config_text(n->config, CONFIG_PROCESS_ROLES), BYTES("controller"));
     n->has_data = options->data_dir.at != NULL;
+    n->resolved_data_dir =
+        options->resolved_data_dir != NULL ? options->resolved_data_dir : n->data_dir;
     enum err e = endpoints_of(n->config, &n->endpoints);
     e = e == OK ? cores_new(n) : e;
     if (e == OK && n->has_data &&

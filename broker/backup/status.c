@@ -29,7 +29,7 @@ void backup_describe(const struct core *c, struct describe_backup_response *out)
     out->keep_ms = r.keep_ms;
     out->checkpoint_ms = r.checkpoint_ms;
     out->age_ms = MAX(age_ms, -age_ms); /* a checkpoint from the future must not look fresh */
-    out->is_late = r.state == BACKUP_ENABLED && out->age_ms > late_ms;
+    out->is_late = r.state == BACKUP_ENABLED && (out->age_ms > late_ms || r.is_copy);
     out->lacks_secrets = r.lacks_secrets;
     out->damaged_count = r.damaged_count;
     out->failure = refusal != NULL ? bytes_of(refusal) : r.failure;

@@ -36,8 +36,10 @@ struct node_options {
     struct env *env;
     const struct config *config;
     struct bytes
-        data_dir;   /* null: nothing is stored and there is no metadata (tests of the engine) */
-    int core_count; /* 1 .. CORE_COUNT_MAX */
+        data_dir; /* null: nothing is stored and there is no metadata (tests of the engine) */
+    /* data_dir as an absolute path without links; outlives the node. NULL: the same as data_dir. */
+    const char *resolved_data_dir;
+    int core_count;        /* 1 .. CORE_COUNT_MAX */
     uint64_t memory_bytes; /* that the process may use */
     uint64_t files_max;    /* descriptors that it may have; 0: any number */
     /* Those that begin the cluster together, this node among them, by number; they outlive the node. */
@@ -67,6 +69,7 @@ struct node {
     const struct config *config;
     struct node_options options;
     char data_dir[ENV_PATH_BYTES];
+    const char *resolved_data_dir; /* see node_options; never NULL */
     int32_t broker_id;
     bool is_broker, is_controller; /* process.roles; at least one */
     char cluster_id[CLUSTER_ID_BYTES_MAX + 1];

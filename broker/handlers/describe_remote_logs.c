@@ -100,6 +100,9 @@ static bool visit(struct core *on, struct core_collect *collect)
     if (d->shows_deletions && cluster_backup_failure(on) != NULL) {
         d->out->backup_failure = arena_copy(d->rq->arena, bytes_of(cluster_backup_failure(on)));
     }
+    if (on->index == 0 && d->shows_deletions) {
+        d->out->claim_evidence = cluster_backup_evidence(on);
+    }
     d->topic = 0;
     return false;
 }
@@ -158,7 +161,6 @@ void handle_describe_remote_logs(struct request *rq, const struct describe_remot
     if (in->topics.len == 0 && d->shows_deletions && out->has_store &&
         store_access(rq->core) != STORE_GRANTED) {
         out->backup_failure = BYTES("the cluster's heartbeat is not confirmed yet");
-        out->is_moved_copy = store_access(rq->core) == STORE_MOVED_COPY;
     }
     out->folders_to_delete = d->shows_deletions ? deleted_count(rq->image) : -1;
     out->topics.len = 0;

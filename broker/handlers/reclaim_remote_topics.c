@@ -6,6 +6,7 @@
 #include "schema/reclaim_remote_topics.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/image/backup_state.h"
 #include "broker/image/remote_folders.h"
 #include "broker/restore/folder_reader.h"
 #include "broker/tiering/store_access.h"
@@ -79,6 +80,14 @@ static bool choose_topics(struct reclaim *r)
                 BYTES_ARG(r->in->names.at[i]));
             return false;
         }
+    }
+    if (r->out->topics.len == 0 && image_backup(rq->image).state != BACKUP_OFF &&
+        (image_backup(rq->image).is_copy || store_access(rq->core) == STORE_MOVED_COPY)) {
+        r->out->error_code = KAFKA_POLICY_VIOLATION;
+        r->out->error_message = BYTES(
+            "This copy has no tiered topics. If the original is gone, run "
+            "'weir backup enable' to take over its backup.");
+        return false;
     }
     return !rq->arena->exhausted;
 }

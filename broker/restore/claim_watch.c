@@ -72,8 +72,42 @@ bool claim_is_stranger(const struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
 
-    return directory_has_moved(c) ||
+    return directory_location(c) >= LOCATION_MOVED ||
            (claim->read.processes.len > 0 && !lists_earlier_run(&claim->read, c->node->history));
+}
+
+enum claim_evidence claim_own_evidence(const struct store_claim *claim)
+{
+    const enum location_state location = directory_location(claim->store.task.core);
+
+    if (location == LOCATION_MOVED_COPY) {
+        return EVIDENCE_COPY;
+    }
+    if (location == LOCATION_NONE && claim->read.processes.len <= 0) {
+        return EVIDENCE_NONE;
+    }
+    if (!claim_is_stranger(claim)) {
+        return EVIDENCE_ORIGINAL;
+    }
+    return location == LOCATION_NONE ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
+}
+
+/* A node that was moved within a running cluster finds a broker with access during the short watch. The pause begins before the long
+ * watch of any other node ends. A heartbeat without ids cannot tell a new directory from one of an older release. */
+bool claim_is_moved_copy(const struct store_claim *claim)
+{
+    const struct claim_watch *w = &claim->watch;
+    const bool is_paused = store_access(claim->store.task.core) == STORE_MOVED_COPY;
+    const enum claim_evidence evidence = MAX(claim->evidence, w->peer_evidence);
+
+    if (w->has_granted_peer) {
+        return false;
+    }
+    if (evidence == EVIDENCE_COPY) {
+        return is_paused || claim_has_watched(claim, WATCH_HALF_INTERVALS);
+    }
+    return evidence == EVIDENCE_NONE && claim->read.processes.len > 0 &&
+           (is_paused || claim_has_watched(claim, OLD_WATCH_HALF_INTERVALS));
 }
 
 bool claim_has_watched(const struct store_claim *claim, int half_intervals)

@@ -7,8 +7,11 @@
 #include "broker/restore/store_claim.h"
 
 enum {
-    COPY_CHANGES = 3
-}; /* this many changes of the heartbeat prove that another cluster is running */
+    COPY_CHANGES = 3, /* this many changes of the heartbeat prove that another cluster is running */
+    /* A cluster that may be a copy waits longer, so that an original that restarts meanwhile comes first. */
+    WATCH_HALF_INTERVALS = 3,
+    OLD_WATCH_HALF_INTERVALS = 8,
+};
 
 bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process);
 
@@ -21,5 +24,8 @@ bool claim_has_watched(const struct store_claim *claim, int half_intervals);
 
 /* True if this directory cannot show that its cluster wrote the heartbeat: it has moved, or is restored, empty or outdated. */
 bool claim_is_stranger(const struct store_claim *claim);
+enum claim_evidence claim_own_evidence(const struct store_claim *claim);
+/* True if the takeover must wait for the operator, because the strongest evidence among the brokers is that of a copy, or is none. */
+bool claim_is_moved_copy(const struct store_claim *claim);
 /* True if the heartbeat, which must be readable, has a longer default retention, and the operator may not have shortened it. */
 bool claim_keeps_more(const struct store_claim *claim);

@@ -474,6 +474,11 @@ const char *cluster_backup_failure(const struct core *c)
     return b->heartbeat.failure[0] != '\0' ? b->heartbeat.failure : b->snapshot.failure;
 }
 
+int8_t cluster_backup_evidence(const struct core *c)
+{
+    return (int8_t)(c->cluster_backup == NULL ? EVIDENCE_NONE : c->cluster_backup->claim.evidence);
+}
+
 void cluster_backup_image_changed(struct core *c, const struct image *old)
 {
     struct cluster_backup *b = c->cluster_backup;

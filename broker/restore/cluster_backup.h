@@ -13,3 +13,5 @@ void cluster_backup_release(struct core *c);
 
 /* Returns why this node's last heartbeat or snapshot failed, or NULL. Call it on core 0. */
 const char *cluster_backup_failure(const struct core *c);
+/* Returns this node's enum claim_evidence (store_claim.h), for other brokers. Call it on core 0. */
+int8_t cluster_backup_evidence(const struct core *c);

@@ -21,7 +21,7 @@ enum { HEXADECIMAL = 16, TEXT_BYTES = 16 };
 struct directory_location {
     struct core *core;
     uint32_t here, saved; /* checksums of the two locations */
-    bool has_moved, is_copy;
+    enum location_state state;
     struct env_lane *lane; /* NULL until needed */
     struct core_job job;
     char text[TEXT_BYTES]; /* lent to the job */
@@ -38,7 +38,7 @@ static uint32_t present_location(const struct core *c)
 
     (void)small_file_read(c->env, "/proc/sys/kernel", "hostname", host, sizeof(host), &len);
     const struct bytes parts[] = {{host, len},
-                                  bytes_of(c->node->data_dir),
+                                  bytes_of(c->node->resolved_data_dir),
                                   config_text(c->config, CONFIG_LISTENERS),
                                   config_text(c->config, CONFIG_ADVERTISED_LISTENERS)};
     uint32_t crc = 0;
@@ -52,7 +52,7 @@ static uint32_t present_location(const struct core *c)
 static void prepare_text(struct directory_location *l)
 {
     (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 "%s", l->saved,
-                   l->is_copy ? copy_suffix : "\n");
+                   l->state == LOCATION_MOVED_COPY ? copy_suffix : "\n");
     l->is_dirty = false;
 }
 
@@ -80,12 +80,13 @@ static void saved(struct core *c, struct core_job *job)
 
 static void note(struct directory_location *l, enum location_finding finding)
 {
-    if (l->has_moved && finding == LOCATION_IS_DECIDED) {
+    if (l->state != LOCATION_SAME && finding == LOCATION_IS_DECIDED) {
         l->saved = l->here;
-        l->has_moved = l->is_copy = false;
+        l->state = LOCATION_SAME;
         l->is_dirty = true;
-    } else if (l->has_moved && finding == LOCATION_IS_COPY && !l->is_copy) {
-        l->is_copy = l->is_dirty = true;
+    } else if (l->state == LOCATION_MOVED && finding == LOCATION_IS_COPY) {
+        l->state = LOCATION_MOVED_COPY;
+        l->is_dirty = true;
     }
 }
 
@@ -114,12 +115,15 @@ enum err directory_location_open(struct core *c)
     l->here = present_location(c);
     /* A damaged or unreadable file counts as another location. */
     l->saved = (uint32_t)strtoul(text, &rest, HEXADECIMAL);
-    l->has_moved = e != OK || l->saved != l->here;
-    l->is_copy = l->has_moved && strcmp(rest, copy_suffix) == 0;
-    if (e == ERR_NOT_FOUND || n->is_restoring) {
+    l->state = e == ERR_NOT_FOUND               ? LOCATION_NONE
+               : e == OK && l->saved == l->here ? LOCATION_SAME
+               : strcmp(rest, copy_suffix) == 0 ? LOCATION_MOVED_COPY
+                                                : LOCATION_MOVED;
+    if (n->is_restoring) {
         note(l, LOCATION_IS_DECIDED);
     } else if (n->history != NULL && n->history->is_on_copy) {
-        note(l, LOCATION_IS_COPY);
+        /* A backup from an older release has no file, and may have been put back in place. */
+        note(l, l->state == LOCATION_NONE ? LOCATION_IS_DECIDED : LOCATION_IS_COPY);
     }
     if (l->is_dirty) {
         prepare_text(l);
@@ -129,14 +133,9 @@ enum err directory_location_open(struct core *c)
     return OK;
 }
 
-bool directory_has_moved(const struct core *c)
+enum location_state directory_location(const struct core *c)
 {
-    return c->location->has_moved;
-}
-
-bool directory_is_moved_copy(const struct core *c)
-{
-    return c->location->is_copy;
+    return c->location->state;
 }
 
 void directory_location_update(struct core *c, enum location_finding finding)

@@ -23,12 +23,7 @@
 #include "schema/apis.h"
 #include "schema/backup_files.h"
 
-enum {
-    /* A cluster that may be a copy waits longer, so that an original that restarts meanwhile comes first. */
-    WATCH_HALF_INTERVALS = 3,
-    OLD_WATCH_HALF_INTERVALS = 8,
-    REPORT_US = 10 * 1000 * 1000,
-};
+enum { REPORT_US = 10 * 1000 * 1000 };
 
 /* Returns the claim of a task that must be at this step. */
 static struct store_claim *claim_at(struct task *t, enum claim_step step)
@@ -89,10 +84,9 @@ static void finish(struct store_claim *claim)
             claim->is_writer, claim->exists, claim->watch.changes, claim->watch.is_old,
             why == NULL ? "the heartbeat is being watched" : why);
     }
-    const enum location_finding doubt = claim->watch.is_old ? LOCATION_IS_COPY : LOCATION_UNDECIDED;
-
-    directory_location_update(claim->store.task.core,
-                              store_access(c) == STORE_GRANTED ? LOCATION_IS_DECIDED : doubt);
+    directory_location_update(claim->store.task.core, store_access(c) == STORE_GRANTED
+                                                          ? LOCATION_IS_DECIDED
+                                                          : LOCATION_UNDECIDED);
     claim->step = CLAIM_IDLE;
     claim->done(&claim->store.task);
 }
@@ -158,19 +152,13 @@ static bool pause_for_retention(struct store_claim *claim)
     return true;
 }
 
-/* Returns true if this cluster is a copy in another location. A node that was moved within a running cluster is listed in a heartbeat
- * before the short watch ends. The pause begins before the long watch of any other node ends. */
+/* Returns true if the takeover must wait, because this cluster is a copy in another location. */
 static bool pause_as_moved_copy(struct store_claim *claim)
 {
-    const struct claim_watch *w = &claim->watch;
-    const struct core *c = claim->store.task.core;
-    const bool is_paused = store_access(c) == STORE_MOVED_COPY;
-
-    if (w->has_granted_peer || !(directory_is_moved_copy(c) || w->has_paused_peer) ||
-        !(is_paused || claim_has_watched(claim, WATCH_HALF_INTERVALS))) {
+    if (!claim_is_moved_copy(claim)) {
         return false;
     }
-    if (!is_paused) {
+    if (store_access(claim->store.task.core) != STORE_MOVED_COPY) {
         log_error("this cluster is a copy in a new location; uploads and retention are paused",
                   "advice=\"%s\"", store_access_failure(STORE_MOVED_COPY));
     }
@@ -372,6 +360,7 @@ static void decide(struct store_claim *claim)
     claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
     if (is_marked_as_copy(&claim->store.task)) {
         claim->holds = false;
+        claim->evidence = EVIDENCE_NONE;
         claim->watch = (struct claim_watch){0};
         directory_location_update(claim->store.task.core, LOCATION_IS_DECIDED);
         set_access(claim, STORE_USED_BY_OTHER);
@@ -429,7 +418,15 @@ static void broker_answered(struct task *t)
         t->err == OK && claim->member.has_store && claim->member.backup_failure.at == NULL;
 
     claim->watch.has_granted_peer |= has_access;
-    claim->watch.has_paused_peer |= t->err == OK && claim->member.is_moved_copy;
+    if (t->err == OK && claim->member.has_store) {
+        const int8_t evidence = claim->member.claim_evidence;
+
+        /* An older release sends none, and its directory is not new if its cluster has used the store. */
+        claim->watch.peer_evidence =
+            MAX(claim->watch.peer_evidence, evidence < 0 || evidence > EVIDENCE_ORIGINAL
+                                                ? EVIDENCE_HAD_ACCESS
+                                                : (enum claim_evidence)evidence);
+    }
     t->err = OK;
     if (has_access && claim->read.processes.len <= 0) {
         accept_own(claim, &folders);
@@ -448,6 +445,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     claim->holds = claim->may_write = claim->is_current = true;
     claim->reclaim_term = h->reclaim_term;
     claim->takeovers = h->takeovers;
+    claim->evidence = EVIDENCE_HAD_ACCESS;
     claim->watch = (struct claim_watch){0};
     for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
         claim->is_current &= heartbeat_lists(h, store_process_of(c, image_broker_at(c->image, i)));
@@ -467,10 +465,12 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
 
 static void watch_foreign(struct store_claim *claim)
 {
-    const struct core *c = claim->store.task.core;
+    struct core *c = claim->store.task.core;
     const struct claim_watch *w = &claim->watch;
 
     claim_observe(claim);
+    directory_location_update(c, w->is_old ? LOCATION_IS_COPY : LOCATION_UNDECIDED);
+    claim->evidence = claim_own_evidence(claim);
     claim->holds = false;
     if (w->changes == COPY_CHANGES) {
         if (store_access(c) != STORE_USED_BY_OTHER) {
@@ -592,9 +592,9 @@ void store_claim_image_changed(struct store_claim *claim)
 {
     struct core *c = claim->store.task.core;
 
-    if ((directory_has_moved(c) || claim->watch.has_paused_peer) &&
+    if ((directory_location(c) != LOCATION_SAME || claim->watch.peer_evidence == EVIDENCE_COPY) &&
         remote_folders_summarize(c->image).is_copy) {
-        claim->watch.has_paused_peer = false;
+        claim->evidence = claim->watch.peer_evidence = EVIDENCE_NONE;
         directory_location_update(c, LOCATION_IS_DECIDED);
         set_access(claim, STORE_USED_BY_OTHER);
     }

@@ -7,7 +7,8 @@
  * TAKEOVER  The writer watches a heartbeat that lists other processes, and replaces it if it stops changing. If the heartbeat keeps
  *           changing, this cluster is a copy, and its folders become read-only until an operator reclaims them.
  * MOVED     A copy that has started in another location (directory_location.h) takes nothing over, because its original may only be
- *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access.
+ *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access or is in its place.
+ *           Brokers with new directories wait too, until one that has had access answers: they may have been filled from a copy.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
@@ -41,6 +42,14 @@ enum claim_step {
     CLAIM_RESTORING,      /* adds the schemas of a newer snapshot */
 };
 
+/* What a broker's directory says about a foreign heartbeat. The highest value among the brokers decides. Brokers exchange these numbers. */
+enum claim_evidence {
+    EVIDENCE_NONE,       /* the directory is new, or the heartbeat has not been read */
+    EVIDENCE_HAD_ACCESS, /* it may be a backup, or have moved */
+    EVIDENCE_COPY,       /* it is a copy in another location */
+    EVIDENCE_ORIGINAL,   /* it is in its place, and the heartbeat lists one of its runs */
+};
+
 /* The state of the heartbeat check. The caller initializes the task and zeroes the rest. */
 struct store_claim {
     struct store_task store;
@@ -49,6 +58,7 @@ struct store_claim {
     bool exists;     /* the store has a heartbeat under this cluster's name */
     bool is_current; /* the heartbeat that was read is this cluster's, and lists all its brokers */
     uint64_t waiting_us; /* since when the node has waited for access; 0 if it has access */
+    enum claim_evidence evidence; /* this node's, as of the last foreign heartbeat */
 
     /* Private. */
     enum claim_step step;
@@ -64,7 +74,9 @@ struct store_claim {
         int64_t written_ms;
         int changes;
         bool is_old;
-        bool has_granted_peer, has_paused_peer; /* from the replies of other brokers */
+        /* From the replies of other brokers. */
+        bool has_granted_peer;
+        enum claim_evidence peer_evidence;
     } watch;
     bool is_reporting_old, has_reported_old, has_newer_schemas, has_found_folder;
     int32_t member_at;
@@ -78,7 +90,7 @@ struct store_claim {
 
 /* Reads the heartbeat, and updates the node's access. `done` finds a failure in the task. The image must have __remote_log_state. */
 void store_claim_check(struct store_claim *claim, bool is_writer, task_step *done);
-/* Ends the pause of a moved copy once the metadata marks the cluster as a copy, because the checks stop then. */
+/* Ends the pause once the metadata marks the cluster as a copy, because the checks stop then. */
 void store_claim_image_changed(struct store_claim *claim);
 /* Fills in the process ids, store id and rank of a new heartbeat. `may_write` must be true. Uses the task's arena. */
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h);

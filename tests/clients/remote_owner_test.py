@@ -176,6 +176,22 @@ def a_topic_deleted_on_a_copy_keeps_its_objects():
             finding(live.at, "remote", "is a copy")
 
 
+def a_relative_path_does_not_hide_a_copy():
+    with directory() as (store, settings):
+        node = Node(*settings, "log.dirs=data")
+        node.before = ["env", "-C", node.data]
+        with node:
+            weir(node.at, "topic", "create", "orders", *TIERED)
+            archive(node.at, "orders", "a")
+            node.stop()
+            shutil.copytree(f"{node.data}/data", f"{node.data}/drill/data")
+            before = topic_keys(store)
+            node.before = ["env", "-C", f"{node.data}/drill"]
+            node.start()
+            assert "remote check" not in str(finding(node.at, "remote", "new location"))
+            assert topic_keys(store) == before
+
+
 def a_copy_leaves_the_store_to_its_stopped_original():
     with directory() as (store, settings), Node(*settings) as original:
         for topic in "orders", "other":
@@ -325,6 +341,7 @@ tests.test(a_fork_follows_the_log_start_of_its_original)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
 tests.test(a_copy_leaves_the_store_to_its_stopped_original)
+tests.test(a_relative_path_does_not_hide_a_copy)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)
 tests.test(a_copy_of_three_nodes_deletes_nothing_at_level_4)
 tests.test(a_backup_gets_no_later_topic_without_its_acls)

@@ -151,11 +151,11 @@ SCENARIO(tiering_copy_in_a_new_location_waits_for_the_operator, SIM_FEW_SEEDS)
     end(s);
 }
 
-/* An empty node has no sign of a copy, so it must learn from the others. */
+/* An empty node has no sign of a copy. Two of them form a quorum without the node that has one. */
 SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 3);
-    const int empty = (int)(run->seed % 3);
+    const int empty = (int)(run->seed % 3), copied = (empty + 2) % 3;
     const struct command how = terminal(s);
 
     copy_elsewhere(s, KEEPS_TIMES);
@@ -171,6 +171,16 @@ SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
     run_for(s, 2 * LONG_WATCH_US);
     SCENARIO_CHECK(all_have(s, STORE_MOVED_COPY) && change_count(s) == changes,
                    "the empty node has taken the store over");
+    cluster_stage_empty(&s->cluster, (empty + 1) % 3);
+    run_for(s, 2 * LONG_WATCH_US);
+    all_off(s);
+    power_on(s, empty);
+    power_on(s, (empty + 1) % 3);
+    run_for(s, 3 * LONG_WATCH_US);
+    SCENARIO_CHECK(change_count(s) == changes, "the empty nodes have taken the store over");
+    SCENARIO_CHECK(store_access(node_core(s->cluster.brokers[empty].node, 0)) == STORE_MOVED_COPY,
+                   "the empty node does not report the pause");
+    power_on(s, copied);
     confirm(s, false);
     archive(s, 1);
     converge(s);
@@ -223,6 +233,28 @@ SCENARIO(tiering_nodes_that_move_one_at_a_time_pause_nothing, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* The other nodes are the original's, so the cluster is the original. */
+SCENARIO(tiering_node_that_moves_during_a_full_stop_pauses_nothing, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    const struct command how = terminal(s);
+    const int writer = (int)(run->seed % 3);
+
+    WAIT(s, command_run(&how, "partition move __remote_log_state -p 0 --onto %d" ORIGINAL, writer)
+                    .status == 0);
+    run_for(s, 10 * SECOND_US);
+    all_off(s);
+    if (draw_option(run, "moves_two", 50)) {
+        move_by_copying(s, (writer + 1) % 3);
+    }
+    move_by_copying(s, writer);
+    all_on(s);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    archive(s, 1);
+    converge(s);
+    end(s);
+}
+
 /* Without a tiered topic there is nothing to reclaim. */
 SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SEEDS)
 {
@@ -242,6 +274,13 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
 
     all_on(s);
     WAIT(s, strstr(command_run(&how, "backup status" ORIGINAL).err, "backup enable") != NULL);
+    SCENARIO_CHECK(strstr(command_run(&how, "cluster health" ORIGINAL).out, "backup status") !=
+                       NULL,
+                   "the health check does not report the stopped backup");
+    const struct command_result reclaim = command_run(&how, "remote reclaim --all" ORIGINAL);
+
+    SCENARIO_CHECK(reclaim.status != 0 && strstr(reclaim.err, "backup enable") != NULL,
+                   "a reclaim without topics does not name the right command: %s", reclaim.err);
     run_for(s, 2 * LONG_WATCH_US);
     SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
     WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);

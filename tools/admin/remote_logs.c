@@ -145,13 +145,23 @@ void remote_log_print_json(FILE *out, const struct describe_remote_logs_response
 
 /* ---- health ---- */
 
+/* A check of the store would pass if the cause names another remedy. */
+static bool names_command(struct cli *c, struct bytes cause)
+{
+    const char *text = cli_cstr(c->arena, cause);
+
+    return text != NULL && strstr(text, "'weir ") != NULL;
+}
+
 static void add_finding(struct findings *f, int32_t node, const char *what, struct bytes cause)
 {
     finding_add(f, &(struct finding){.check = "remote",
                                      .wrong = true,
                                      .what = arena_format(f->cli->arena, "node %d %s: %.*s", node,
                                                           what, BYTES_ARG(cause)),
-                                     .advice = BYTES("run 'weir remote check'")});
+                                     .advice = names_command(f->cli, cause)
+                                                   ? BYTES_NULL
+                                                   : BYTES("run 'weir remote check'")});
 }
 
 static void check_node(struct findings *f, int32_t node, struct health_problem *missing)
@@ -195,14 +205,15 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
 
         health_problem_report(
             f, &failing,
-            (struct finding){.check = "remote",
-                             .wrong = true,
-                             .what =
-                                 arena_format(c->arena, "tiered storage fails on node %d (%.*s)",
-                                              node, BYTES_ARG(cause)),
-                             .advice = BYTES("run 'weir remote check'; records that are not "
-                                             "uploaded stay on the disk, which may fill up"),
-                             .since_ms = env_wall_ms(c->env) - oldest->failing_ms});
+            (struct finding){
+                .check = "remote",
+                .wrong = true,
+                .what = arena_format(c->arena, "tiered storage fails on node %d (%.*s)", node,
+                                     BYTES_ARG(cause)),
+                .advice = arena_format(
+                    c->arena, "%srecords that are not uploaded stay on the disk, which may fill up",
+                    names_command(c, oldest->failure) ? "" : "run 'weir remote check'; "),
+                .since_ms = env_wall_ms(c->env) - oldest->failing_ms});
     }
     if (oldest == NULL && !response.has_store && response.topics.len > 0) {
         add_finding(f, node, "cannot lead tiered partitions", BYTES("weir.remote.url is not set"));
