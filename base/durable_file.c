@@ -2,10 +2,13 @@
  *
  * SAFETY   Write a temporary file, fsync it, rename it, fsync the directory. A crash after any step leaves the old or the new file.
  *          Each attempt creates a new temporary file, because a file's contents cannot be trusted after a failed fsync.
+ * IN PLACE A write of one sector is atomic, but not together with a change of the file's size. So the size is made durable first.
  */
 #include "base/durable_file.h"
 
 #include <stdio.h>
+
+enum { SECTOR_BYTES = 512 };
 
 enum err durable_file_write(struct env *env, const char *temporary,
                             enum err (*fill)(void *context, int file), void *context)
@@ -72,6 +75,51 @@ enum err small_file_write(struct env *env, const char *dir, const char *name, st
     TRY(path_of(dir, name, ".new", fresh));
     TRY(durable_file_write(env, fresh, fill_small, &c));
     return durable_file_publish(env, fresh, path, dir);
+}
+
+static enum err write_padded(struct env *env, int file, struct bytes content, size_t len)
+{
+    uint8_t sector[SECTOR_BYTES];
+
+    memset(sector, '\n', sizeof(sector));
+    memcpy(sector, content.at, content.len);
+    TRY(env_write(env, file, &(struct env_slice){sector, len}, 1, 0));
+    return env_sync(env, file);
+}
+
+static enum err overwrite(struct env *env, const char *dir, const char *name, struct bytes old,
+                          struct bytes content)
+{
+    const size_t len = MAX(old.len, content.len);
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    TRY(env_open(env, small_file_path(dir, name, path), ENV_OPEN_WRITE, &file));
+    enum err e = write_padded(env, file, old, len);
+
+    e = e == OK ? write_padded(env, file, content, len) : e;
+    const enum err closed = env_close(env, file);
+
+    TRY(e == OK ? closed : e);
+    return env_sync_dir(env, dir); /* the rename that created the file may not be durable yet */
+}
+
+enum err small_file_update(struct env *env, const char *dir, const char *name, struct bytes content)
+{
+    uint8_t old[SECTOR_BYTES + 1];
+    size_t len;
+    const enum err e = small_file_write(env, dir, name, content);
+
+    if (e != ERR_NOSPACE || content.len > SECTOR_BYTES) {
+        return e;
+    }
+    const enum err read = small_file_read(env, dir, name, old, sizeof(old), &len);
+
+    if (read == ERR_NOT_FOUND || len > SECTOR_BYTES) {
+        return fail(e, "no space for %s/%s", dir, name);
+    }
+    TRY(read);
+    return overwrite(env, dir, name, (struct bytes){old, len}, content);
 }
 
 enum err small_file_read(struct env *env, const char *dir, const char *name, void *at, size_t max,

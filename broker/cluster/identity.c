@@ -230,6 +230,15 @@ enum err identity_write(struct env *env, const char *data_dir, const struct iden
     return small_file_write(env, data_dir, name, (struct bytes){(const uint8_t *)text, len});
 }
 
+/* Startup must save its counts even if the disk is full. Every release ignores empty lines after the checksum. */
+static enum err save_counts(struct env *env, const char *data_dir, const struct identity *id)
+{
+    char text[FILE_BYTES_MAX];
+    size_t len = (size_t)print(id, text);
+
+    return small_file_update(env, data_dir, name, (struct bytes){(const uint8_t *)text, len});
+}
+
 static enum err make(struct env *env, int32_t node_id, struct bytes cluster_id,
                      struct identity *out)
 {
@@ -325,7 +334,7 @@ enum err identity_count_unclean_end(struct env *env, const char *data_dir, struc
     struct identity next = *id;
 
     next.unclean_ends = MIN(next.unclean_ends + 1, UNCLEAN_ENDS_MAX);
-    TRY(identity_write(env, data_dir, &next));
+    TRY(save_counts(env, data_dir, &next));
     *id = next;
     return OK;
 }
@@ -341,7 +350,7 @@ enum err identity_count_start(struct env *env, const char *data_dir, struct iden
                     STARTS_MAX);
     }
     next.starts++;
-    TRY(identity_write(env, data_dir, &next));
+    TRY(save_counts(env, data_dir, &next));
     *id = next;
     return OK;
 }

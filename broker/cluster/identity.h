@@ -49,7 +49,7 @@ enum err identity_open(struct env *env, const char *data_dir, int32_t node_id,
 /* B. Replaces the file atomically and durably. The directory is locked. ERR_IO, ERR_NOSPACE. */
 enum err identity_write(struct env *env, const char *data_dir, const struct identity *id);
 
-/* B. One more unclean end; durable when it returns. ERR_IO, ERR_NOSPACE: `id` is as before. */
+/* B. One more unclean end; durable when it returns. On a full disk the file is overwritten in place. ERR_IO, ERR_NOSPACE: `id` is as before. */
 enum err identity_count_unclean_end(struct env *env, const char *data_dir, struct identity *id);
 
 /* B. The same for starts. Replicas name their start to others, so none may have the number of another. */

@@ -5,6 +5,8 @@
 #include "base/durable_file.h"
 #include "storage/recovery/opening.h"
 
+#include <stdio.h>
+
 /* A log with a corrupt end is left unchanged, but its note must outlive the journals. */
 static bool has_note_to_keep(const struct plog *l)
 {
@@ -38,10 +40,24 @@ static enum err check_room_for_loss(const struct opening *o)
                       (struct room){.bytes = FILES * ROOM_BLOCK_BYTES, .files = FILES});
 }
 
+/* The node cannot start without its metadata log, so that log stays open and owes the checkpoint (deferred.c). */
+static enum err postpone_if_metadata(const struct opening *o, enum err e)
+{
+    struct store_recovery *r = o->recovery;
+
+    if (e != ERR_NOSPACE || o->log->role != PLOG_METADATA || o->entries == NULL ||
+        o->empty_file.base != 0) {
+        return e;
+    }
+    o->entries->lacks_checkpoint = true;
+    (void)snprintf(r->full_why, sizeof(r->full_why), "%s", err_cause(e));
+    return recovery_redone(r, o->entries, -1, o->dir, o->log->store->files_max);
+}
+
 /* A new checkpoint records the journals' truncations and log starts before the journals are deleted. It is synced with the other
  * files of this startup, so that thousands of logs do not wait one by one. If the old checkpoint may hold the only copy
  * of a log start or a note, the new one must be durable before it is renamed. The metadata log does not wait for others,
- * because its failure must end the startup. The write itself never waits: only a log that is still being opened can wait for disk space.
+ * because an I/O error in it must end the startup. The write itself never waits: only a log that is still being opened can wait for disk space.
  *
  * A checkpoint beyond a lost end must not survive a power failure: once the files have grown again, it would look valid. So it is
  * replaced here, because the log accepts entries even if a later rename finds no room. */
@@ -71,7 +87,9 @@ static enum err replace_checkpoint(struct opening *o)
 
     buf_deinit(&l->checkpoint);
     buf_init(&l->checkpoint, CHECKPOINT_BYTES_MAX);
-    TRY(e);
+    if (e != OK) {
+        return postpone_if_metadata(o, e);
+    }
     if (is_deferred) {
         return recovery_checkpoint(o, file);
     }
@@ -83,7 +101,8 @@ static enum err replace_checkpoint(struct opening *o)
     }
     if (e != OK || o->entries == NULL) {
         (void)env_close(o->env, file);
-        return e == OK && l->end_lost ? sync_once(env_sync_dir(o->env, o->dir)) : e;
+        return e == OK && l->end_lost ? sync_once(env_sync_dir(o->env, o->dir))
+                                      : postpone_if_metadata(o, e);
     }
     return recovery_redone(o->recovery, o->entries, file, o->dir, l->store->files_max);
 }

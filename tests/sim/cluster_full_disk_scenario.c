@@ -300,3 +300,83 @@ SCENARIO(a_replica_whose_checkpoint_finds_no_space_at_startup_recovers, SIM_FEW_
     cluster_stage_check(&s);
     cluster_stage_teardown(&s);
 }
+
+/* ---- another program takes all that a broker frees ---- */
+
+static void check_restart(struct cluster_stage *s, int broker)
+{
+    const uint32_t starts = s->brokers[broker].node->starts;
+
+    (sim_random_below(s->random, 2) == 0 ? sim_node_kill
+                                         : sim_node_power_off)(s->brokers[broker].machine);
+    cluster_stage_down(s, broker);
+    (void)sim_node_restart(s->brokers[broker].machine);
+    (void)cluster_stage_up(s, broker);
+    SCENARIO_CHECK(s->brokers[broker].node->starts == starts + 1, "start %u follows start %u",
+                   s->brokers[broker].node->starts, starts);
+}
+
+/* A copy-on-write file system cannot even overwrite a file without free space. */
+static void take_free_space(const struct cluster_stage *s, struct sim_disk *d)
+{
+    enum { COPY_BYTES = 16 << 10 };
+
+    sim_disk_capacity_set(d, sim_disk_used(d) +
+                                 (sim_profile_of(s->run->sim)->copies_on_write ? COPY_BYTES : 0));
+}
+
+/* Writes to files with `path_part` find no space. If it is NULL, the whole disk is full. */
+static void restart_without_space_for(struct scenario_run *run, const char *path_part)
+{
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
+    const int broker = (int)sim_random_below(s.random, (uint64_t)s.count);
+    struct sim_disk *d = sim_node_disk(s.brokers[broker].machine);
+
+    if (path_part == NULL) {
+        check_restart(&s, broker); /* the metadata log's records need space */
+        take_free_space(&s, d);
+    } else {
+        sim_disk_fault_add(d, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                       .path_part = path_part,
+                                                       .nth = 1,
+                                                       .for_ever = true,
+                                                       .err = ERR_NOSPACE});
+    }
+    for (uint64_t n = 2 + sim_random_below(s.random, 3); n > 0; n--) {
+        sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
+        if (path_part == NULL) {
+            take_free_space(&s, d);
+        }
+        check_restart(&s, broker);
+        if (path_part == NULL) {
+            take_free_space(&s, d);
+        }
+    }
+    cluster_stage_read_again(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, acked_is_read, WAIT_US), "records cannot be read");
+    free_disks(&s);
+    if (path_part == NULL && sim_profile_of(run->sim)->full_at_sync) {
+        check_restart(&s, broker); /* a failed fsync is final */
+    }
+    SCENARIO_CHECK(cluster_stage_wait(&s, all_replicas_accept_writes, WAIT_US),
+                   "a replica refuses writes although there is space");
+    if (sim_random_below(s.random, 2) == 0) {
+        cluster_stage_blackout(&s);
+    }
+    cluster_stage_check(&s);
+    cluster_stage_teardown(&s);
+}
+
+SCENARIO(a_broker_restarts_again_and_again_without_a_free_block, SIM_FEW_SEEDS)
+{
+    restart_without_space_for(run, NULL);
+}
+
+SCENARIO(a_broker_starts_without_space_for_the_checkpoint_of_its_metadata, SIM_FEW_SEEDS)
+{
+    restart_without_space_for(run, "AAAAAAAAAAAAAAAAAAAAAA-0/checkpoint");
+}

@@ -3,6 +3,7 @@
 
 #include "tests/harness/test.h"
 #include "tests/sim/env_sim.h"
+#include "tests/unit/store_work.h"
 
 enum { FILE_BYTES_MAX = 4096 };
 
@@ -183,11 +184,59 @@ TEST(an_unclean_end_that_cannot_be_written_is_not_counted)
     for (int op = SIM_DISK_WRITE; op <= SIM_DISK_SYNC; op += SIM_DISK_SYNC - SIM_DISK_WRITE) {
         sim_disk_fault_add(
             sim_node_disk(machine),
-            &(struct sim_disk_fault){.op = (enum sim_disk_op)op, .nth = 1, .err = ERR_NOSPACE});
+            &(struct sim_disk_fault){
+                .op = (enum sim_disk_op)op, .nth = 1, .for_ever = true, .err = ERR_NOSPACE});
         CHECK_ERR(identity_count_unclean_end(env, "data", &id), ERR_NOSPACE);
+        sim_disk_faults_clear(sim_node_disk(machine));
         CHECK_EQ(id.unclean_ends, 0);
         CHECK_OK(identity_open(env, "data", 1, BYTES(""), &again));
         CHECK_EQ(again.unclean_ends, 0);
     }
     sim_free(sim);
+}
+
+/* The first count of each kind makes the file longer, and the lost inventory tag makes it shorter. */
+static void count_on_full_disk(uint64_t seed)
+{
+    enum { ROUNDS = 24, OPERATIONS = 16, TAG = 1234567 };
+    const struct sim_profile rough = work_rough();
+    struct sim *sim = sim_new(seed, &rough);
+    struct sim_node *machine = sim_node_add(sim, "10.0.0.1");
+    struct sim_disk *disk = sim_node_disk(machine);
+    struct env *env = sim_node_env(machine);
+    struct identity id, found;
+
+    sim_disk_put_dir(disk, "/data");
+    CHECK_OK(identity_open(env, "/data", 1, BYTES(""), &id));
+    id.inventory = seed % 2 == 0 ? TAG : 0;
+    CHECK_OK(identity_write(env, "/data", &id));
+    sim_disk_capacity_set(disk, sim_disk_used(disk));
+    for (int i = 0; i < ROUNDS; i++) {
+        const bool power_off = sim_random_below(sim_random(sim), 2) == 0;
+
+        id.inventory = 0;
+        (power_off ? sim_disk_crash_in
+                   : sim_disk_kill_in)(disk, 1 + sim_random_below(sim_random(sim), OPERATIONS));
+        const enum err e =
+            (i % 2 == 0 ? identity_count_start : identity_count_unclean_end)(env, "/data", &id);
+
+        CHECK(e == OK || sim_node_crashed(machine));
+        sim_disk_crash_in(disk, 0);
+        if (sim_node_up(machine)) {
+            sim_node_power_off(machine);
+        }
+        env = sim_node_restart(machine);
+        CHECK_OK(identity_read(env, "/data", &found));
+        CHECK(e != OK || (found.starts == id.starts && found.unclean_ends == id.unclean_ends));
+        CHECK(uuid_equal(found.directory_id, id.directory_id));
+        id = found;
+    }
+    sim_free(sim);
+}
+
+TEST(counts_are_saved_on_a_full_disk_and_a_crash_leaves_a_valid_file)
+{
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        count_on_full_disk(seed);
+    }
 }
