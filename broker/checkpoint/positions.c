@@ -42,11 +42,9 @@ static struct queue_state read_queue(struct bytes entries, struct arena *arena)
     arena->exhausted |= e == ERR_NOMEM;
     if (e == OK && head.position.len > 0 && bands_position_decode(head.position, &position) == OK) {
         share_format_loaded(&spans);
-        state = (struct queue_state){share_spans_lowest(&spans), position.order};
-        for (int i = 0; i < (position.order == BANDS_PRIORITY ? BANDS_MAX : 1); i++) {
-            state.lowest =
-                MIN(state.lowest, spans.has_scheduled ? position.floor : position.bands[i].offset);
-        }
+        /* The bands' offsets may have passed delayed records. The floor has not, but may be too low (bands_lowest_pending()). */
+        state =
+            (struct queue_state){MIN(share_spans_lowest(&spans), position.floor), position.order};
     }
     share_spans_deinit(&spans);
     return state;

@@ -2,6 +2,7 @@
 #include "tests/unit/cluster_checkpoint_stage.h"
 
 #include "broker/checkpoint/local_cut.h"
+#include "broker/checkpoint/positions.h"
 #include "broker/maps/durable_map_wire.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
@@ -377,6 +378,44 @@ TEST(a_queue_follows_a_checkpoint_with_its_gaps_and_delivery_counts)
     CHECK_EQ(apply(p, PROGRESS_FOLLOW, NULL).problems, 2);
     CHECK_EQ(stage_seek(p->target, NULL, 70), KAFKA_NONE);
     CHECK_EQ(stage_describe(p->target).start_offset, 70);
+    pair_free(p);
+}
+
+static void note_position(void *offset, const struct saved_position *p)
+{
+    *(int64_t *)offset = p->offset;
+}
+
+static int64_t position_in_checkpoint(struct pair *p)
+{
+    int64_t offset = -1;
+
+    pair_take(p);
+    CHECK_OK(checkpoint_each_position(&p->now, p->source->arena, note_position, &offset));
+    return offset;
+}
+
+/* A standby compares its log start with this position, to tell whether it has deleted unfinished jobs. */
+TEST(the_position_of_a_queue_passes_a_delayed_job_only_when_it_is_finished)
+{
+    struct pair *p = pair_new(arena, NULL);
+    struct trio *t = p->source;
+
+    stage_configure(t, RESOURCE_TOPIC, JOBS, PAIRS("weir.queue", "true"));
+    const int64_t delayed =
+        stage_produce(t, (struct stage_batch){.headers = PAIRS("weir-delay-ms", "20000")});
+
+    CHECK_EQ(stage_seek(t, NULL, delayed), KAFKA_NONE);
+    stage_produce(t, (struct stage_batch){.count = 10});
+    stage_settle(t, stage_fetch(t, "a", 20, 5000), SHARE_ACK_ACCEPT);
+    CHECK_EQ(position_in_checkpoint(p), delayed);
+
+    stage_run_ms(t, 20000);
+    const struct stage_call *fetch = stage_fetch(t, "a", 1, 5000);
+
+    CHECK_ACQUIRED(fetch, delayed);
+    stage_settle(t, fetch, SHARE_ACK_ACCEPT);
+    CHECK_EQ(position_in_checkpoint(p), delayed + 11);
     pair_free(p);
 }
 
