@@ -381,6 +381,17 @@ static void check_backlog(const struct bands_user *u, int64_t end)
                    b.scheduled);
 }
 
+/* A group stores this offset as its floor, so a record below it would be lost at the next load. */
+static void check_lowest_pending(const struct bands_user *u)
+{
+    const int64_t lowest = bands_lowest_pending(u->reader);
+
+    for (int64_t offset = 0; offset < MIN(lowest, u->stage->record_count); offset++) {
+        SCENARIO_CHECK(!is_owed(u, offset), "the floor %" PRId64 " passes offset %" PRId64, lowest,
+                       offset);
+    }
+}
+
 static bool take_some(struct bands_user *u)
 {
     struct bands_stage *s = u->stage;
@@ -407,6 +418,7 @@ static bool take_some(struct bands_user *u)
         run.next_due_ms > now_ms) {
         check_backlog(u, end);
     }
+    check_lowest_pending(u);
     return took;
 }
 
