@@ -204,10 +204,9 @@ void queue_ledger_ack_confirmed(struct queue_ledger *l, const struct delivery *d
     struct job *j = job_at(l, d->partition, d->job);
 
     if (d->ack_type != JOB_RELEASE) {
-        /* As in Kafka, a late acknowledgement of a job that has already ended succeeds without effect.
-         * A new leader epoch ends the lock early, even if the same broker still leads. */
+        /* As in Kafka, a late acknowledgement of a job that has already ended succeeds without effect. */
         bool in_time = sim_now(l->sim) < d->fetch_sent_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS &&
-                       queue_ledger_epoch(l, d->partition) == d->fetch_epoch;
+                       l->locks_ended_us[d->partition] < d->fetch_sent_us;
 
         j->is_accepted = j->is_accepted || (in_time && d->ack_type == JOB_ACCEPT);
         j->ended_us = j->ended_us == 0 ? sim_now(l->sim) : j->ended_us;

@@ -13,7 +13,8 @@
  *   - A dead letter names a true cause, and its job is not delivered after it was written. No job has two.
  *   - In the end every job is accepted, in the dead-letter topic or counted as dropped, and not both accepted and dead.
  *
- * Only the epochs of leaders and the broker's counts of dropped jobs come from inside the brokers (queue_stage_watch()).
+ * Only the epochs of leaders, the times at which they unload the group, and their counts of dropped jobs come from inside the brokers
+ * (queue_stage_watch()).
  */
 #pragma once
 
@@ -98,6 +99,8 @@ struct queue_ledger {
     int32_t epochs[QUEUE_PARTITIONS]
                   [CLUSTER_BROKERS_MAX]; /* the last epoch in which each broker led */
     uint64_t dropped[QUEUE_PARTITIONS];  /* dropped jobs, as counted by the leaders */
+    /* when a new leader epoch or a reload of the state last ended the locks; 0 if they are stored */
+    uint64_t locks_ended_us[QUEUE_PARTITIONS];
     /* the deletion of the records below this offset was requested */
     int64_t trimmed[QUEUE_PARTITIONS];
 };

@@ -25,6 +25,11 @@ enum {
 
 static const char *const broker_settings[] = {QUEUE_BROKER_SETTINGS, NULL};
 
+static void watch(void *stage)
+{
+    queue_stage_watch(stage);
+}
+
 /* The caller may set the stage's ledger.is_calm, ledger.features and dead_replicas first. */
 static void begin_with(struct queue_stage *q, struct scenario_run *run, int brokers,
                        const char *const *settings)
@@ -47,6 +52,7 @@ static void begin_with(struct queue_stage *q, struct scenario_run *run, int brok
     q->stores_locks = bits % 3 == 2;
     q->is_fair = bits % 5 < 2;
     queue_stage_set(q);
+    sim_after_each(run->sim, watch, q);
     queue_stage_start(q, NULL);
     if (!q->ledger.is_calm) {
         sim_profile_set(run->sim, &drawn);
@@ -81,6 +87,7 @@ static void finish(struct queue_stage *q)
     sim_run_for(q->ledger.sim, LAST_US_MAX);
     wait_until_drained(q);
     queue_stage_check(q);
+    sim_after_each(q->ledger.sim, NULL, NULL);
     queue_stage_end(q);
     script_client_end(q->admin);
 }
@@ -181,6 +188,20 @@ SCENARIO(a_closed_connection_releases_no_lock_of_a_later_session, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
+/* Does nothing unless the broker has loaded the partition's groups. */
+static void reload_state(struct script_client *c, int broker, int32_t partition)
+{
+    const struct partition *p = script_replica(c, broker, QUEUE_TOPIC, partition);
+    struct share_leader *l = share_leader_active(p);
+
+    if (l != NULL) {
+        (void)core_act_as(p->core);
+        share_leader_reload(l, "test");
+        (void)core_act_as(NULL);
+        env_wake(p->core->env, p->core->poller);
+    }
+}
+
 /* Due times are wall-clock times, so no clock faults are injected. */
 static void make_trouble(struct queue_stage *q, bool moves)
 {
@@ -257,6 +278,22 @@ SCENARIO(a_limited_queue_deletes_only_finished_segments, SIM_FEW_SEEDS)
     finish(q);
 }
 
+/* A reload ends ordinary locks within one leader epoch. The depth limit may then give up a job that a worker is about to accept. */
+SCENARIO(a_queue_loses_no_job_when_its_state_is_reloaded, SIM_FEW_SEEDS)
+{
+    struct queue_stage *q = ARENA_NEW(run->arena, struct queue_stage);
+    const int32_t depth = (int32_t)sim_random_below(sim_random(run->sim), 3);
+
+    *q = (struct queue_stage){
+        .deletes_finished = true, .depth_max = depth, .ledger.overflow_depth = depth};
+    begin(q, run, 1);
+    for (int i = 0; i < 4 * TROUBLE_SECONDS; i++) {
+        sim_run_for(run->sim, sim_random_below(q->cluster->random, SECOND_US));
+        reload_state(q->admin, 0, i % QUEUE_PARTITIONS);
+    }
+    finish(q);
+}
+
 /* The group has passed the first job, and is not loaded when that job is deleted. */
 SCENARIO(a_queue_counts_a_trimmed_delayed_job_after_a_reload, SIM_FEW_SEEDS)
 {
@@ -279,12 +316,7 @@ SCENARIO(a_queue_counts_a_trimmed_delayed_job_after_a_reload, SIM_FEW_SEEDS)
     q->ledger.jobs[0][0].delay_ms = FINISH_SECONDS * 1000;
     queue_stage_start(q, NULL);
     sim_run_for(run->sim, (uint64_t)TROUBLE_SECONDS * SECOND_US);
-
-    const struct partition *p = script_replica(q->admin, 0, QUEUE_TOPIC, 0);
-
-    (void)core_act_as(p->core);
-    share_leader_reload(share_leader_active(p), "test");
-    (void)core_act_as(NULL);
+    reload_state(q->admin, 0, 0);
     q->ledger.trimmed[0] = first.offset;
     SCENARIO_CHECK(script_try(q->admin, 0, API_DELETE_RECORDS, &rq, &rs),
                    "the trim has no response");

@@ -5,6 +5,7 @@
 #include "tests/sim/queue_stage.h"
 
 #include "broker/core/node.h"
+#include "broker/queues/share_events.h"
 #include "broker/queues/share_metrics.h"
 #include "schema/alter_share_group_offsets.h"
 #include "schema/describe_share_group_offsets.h"
@@ -274,6 +275,23 @@ static void follow_dropped(struct queue_stage *q, int32_t index, int broker,
     *last = count;
 }
 
+/* A leader forgets its ordinary locks whenever it unloads the group, even within one epoch. `p` may be NULL. */
+static void follow_leader(struct queue_stage *q, int32_t index, int broker,
+                          const struct partition *p)
+{
+    const int32_t epoch = queue_ledger_epoch(&q->ledger, index);
+    const bool is_loaded = share_leader_active(p) != NULL;
+
+    if (p != NULL && p->replica.role.serving) {
+        q->ledger.epochs[index][broker] = p->replica.role.epoch;
+    }
+    if (!q->stores_locks && (queue_ledger_epoch(&q->ledger, index) != epoch ||
+                             (q->is_loaded[index][broker] && !is_loaded))) {
+        q->ledger.locks_ended_us[index] = sim_now(q->ledger.sim);
+    }
+    q->is_loaded[index][broker] = is_loaded;
+}
+
 void queue_stage_watch(struct queue_stage *q)
 {
     for (int broker = 0; broker < q->cluster->count; broker++) {
@@ -285,9 +303,7 @@ void queue_stage_watch(struct queue_stage *q)
                           : partition_find(node_core(n, core_of_partition(n, &q->topic_id, i)),
                                            &q->topic_id, i);
 
-            if (p != NULL && p->replica.role.serving) {
-                q->ledger.epochs[i][broker] = p->replica.role.epoch;
-            }
+            follow_leader(q, i, broker, p);
             if ((q->ledger.features & QUEUE_DROPS) != 0 || q->ledger.trimmed[i] > 0) {
                 follow_dropped(q, i, broker, p);
             }

@@ -39,6 +39,7 @@ struct queue_stage {
     struct queue_worker *workers[QUEUE_WORKERS];
     int64_t dead_end; /* dead letters were read up to this offset */
     uint64_t dropped[QUEUE_PARTITIONS][CLUSTER_BROKERS_MAX]; /* each broker's last observed count */
+    bool is_loaded[QUEUE_PARTITIONS][CLUSTER_BROKERS_MAX];   /* at the last queue_stage_watch() */
 };
 
 void queue_stage_set(struct queue_stage *q);
