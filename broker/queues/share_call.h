@@ -54,7 +54,8 @@ struct share_part_request {
     struct share_receipt *receipts;
     int32_t receipt_count; /* at most SHARE_PART_RECEIPTS_MAX */
     bool release;          /* after the acknowledgements, release the member's remaining locks */
-    bool is_shutdown; /* the release is due to this node's shutdown, which stored locks outlast */
+    bool is_shutdown;   /* the release is due to this node's shutdown, which stored locks outlast */
+    bool is_superseded; /* the release is for a session whose member has opened a later one */
     bool acquire;
 };
 

@@ -162,7 +162,8 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
 
     acknowledge(sp, part, now);
     if (part->request.release && !(part->request.is_shutdown && sp->settings.stores_locks)) {
-        share_spans_release_all(&sp->state, part->call->member, part->call->session, now);
+        share_spans_release_all(&sp->state, part->call->member, part->call->session,
+                                part->request.is_superseded, now);
     }
     share_partition_plan_sweep(sp);
     share_partition_changed(sp);

@@ -583,7 +583,7 @@ enum kafka_error share_spans_acknowledge(struct share_spans *s, const struct sha
 }
 
 void share_spans_release_all(struct share_spans *s, struct bytes member, uint32_t session,
-                             struct share_time now)
+                             bool is_superseded, struct share_time now)
 {
     const struct share_member *m = share_holder_find(s, (struct share_holder_name){member, false});
     struct list_link *link = m == NULL ? NULL : list_first(&m->spans);
@@ -591,7 +591,7 @@ void share_spans_release_all(struct share_spans *s, struct bytes member, uint32_
     /* Count down, because the member is freed with its last lock. */
     for (size_t left = m == NULL ? 0 : m->spans.len; left > 0; left--) {
         struct share_span *span = share_holder_span(link);
-        bool is_later = span->session != 0 && (int32_t)(span->session - session) > 0;
+        bool is_later = span->session == 0 ? is_superseded : (int32_t)(span->session - session) > 0;
 
         link = list_next(&m->spans, link);
         if (!is_later) {

@@ -284,6 +284,7 @@ struct share_acks {
 /* Applies all acknowledgements or none. After INVALID_RECORD_STATE, *message is a string literal with the reason. */
 enum kafka_error share_spans_acknowledge(struct share_spans *s, const struct share_acks *acks,
                                          struct share_time now, const char **message);
-/* Releases the member's locks, except those of sessions after `session`. The delivery counts stay raised, but there is no back-off. */
+/* Releases the member's locks, except those of sessions after `session`. If the member has such a session (`is_superseded`), that
+ * includes the locks whose session is unknown because they were loaded. The delivery counts stay raised, but there is no back-off. */
 void share_spans_release_all(struct share_spans *s, struct bytes member, uint32_t session,
-                             struct share_time now);
+                             bool is_superseded, struct share_time now);

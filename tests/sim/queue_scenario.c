@@ -2,6 +2,7 @@
  *
  * PROMISE  tests/sim/queue_ledger.h. Each seed draws another set of queue features.
  */
+#include "broker/coordinators/share/share_session.h"
 #include "broker/core/node.h"
 #include "broker/partition/partition.h"
 #include "broker/queues/share_events.h"
@@ -200,6 +201,84 @@ static void reload_state(struct script_client *c, int broker, int32_t partition)
         (void)core_act_as(NULL);
         env_wake(p->core->env, p->core->poller);
     }
+}
+
+/* Stands for a fetch that is slow to end, for example because it waits for a commit in another partition. */
+struct slow_fetch {
+    struct core *core;
+    struct share_call call;
+    struct share_session_fetch fetch;
+};
+
+static void slow_fetch_begin(struct slow_fetch *f, struct node *n)
+{
+    *f = (struct slow_fetch){.call.is_done = true};
+    for (int i = 0; i < n->core_count && f->core == NULL; i++) {
+        struct share_session *session =
+            share_session_find(node_core(n, i), BYTES(QUEUE_GROUP), BYTES(SCRIPT_MEMBER_ID));
+
+        if (session != NULL) {
+            f->core = session->core;
+            share_session_enter(session, &f->fetch, &f->call);
+        }
+    }
+    SCENARIO_CHECK(f->core != NULL, "the member has no session");
+}
+
+static void slow_fetch_end(struct slow_fetch *f)
+{
+    (void)core_act_as(f->core);
+    f->core->now_us = env_now_us(f->core->env);
+    share_session_leave(&f->fetch);
+    (void)core_act_as(NULL);
+    env_wake(f->core->env, f->core->poller);
+}
+
+static int fetch_jobs(struct script_client *c)
+{
+    int deliveries = 0;
+    struct script_reader reader = {
+        .topic = QUEUE_TOPIC, .take = count_delivery, .context = &deliveries};
+
+    SCENARIO_CHECK(script_try_share_fetch(c, QUEUE_GROUP, &reader) == KAFKA_NONE, "a fetch fails");
+    return deliveries;
+}
+
+/* A lock that was loaded does not say which session it belongs to. */
+SCENARIO(a_closed_connection_releases_no_reloaded_lock_of_a_later_session, SIM_FEW_SEEDS)
+{
+    static const char *const long_locks[] = {"weir.share.lock.ms", "600000", NULL};
+    const struct batch_builder_record job = {.value = BYTES("job")};
+    struct cluster_stage s = {.run = run, .count = 1, .settings = broker_settings};
+    struct script_client *c = script_client_begin(&s);
+    struct script_client *first = script_client_new(&s, "10.0.4.1", NULL);
+    struct script_client *second = script_client_new(&s, "10.0.4.2", NULL);
+    struct slow_fetch slow;
+
+    script_create(c, &(struct script_topic){.name = QUEUE_TOPIC, .partitions = 1, .replicas = 1});
+    SCENARIO_CHECK(script_try_set_group(c, 0, QUEUE_GROUP, long_locks) == KAFKA_NONE, "no setting");
+    for (int i = 0; script_try_join(c, 1, QUEUE_GROUP, QUEUE_TOPIC) != KAFKA_NONE; i++) {
+        SCENARIO_CHECK(i < FINISH_SECONDS, "no coordinator accepts a member");
+        sim_run_for(run->sim, SECOND_US);
+    }
+    sim_run_for(run->sim, SECOND_US);
+    (void)fetch_jobs(first);
+    slow_fetch_begin(&slow, s.brokers[0].node);
+    script_client_free(first);
+    sim_run_for(run->sim, SECOND_US);
+    SCENARIO_CHECK(script_try_produce(c, QUEUE_TOPIC, 0, &job, 1).error == KAFKA_NONE &&
+                       fetch_jobs(second) == 1,
+                   "the queue does not work");
+    reload_state(c, 0, 0);
+    slow_fetch_end(&slow);
+    sim_run_for(run->sim, SECOND_US);
+    SCENARIO_CHECK(fetch_jobs(second) == 0, "the job is delivered again within its lock");
+
+    reload_state(c, 0, 0);
+    script_client_free(second);
+    sim_run_for(run->sim, SECOND_US);
+    SCENARIO_CHECK(fetch_jobs(c) == 1, "the member's last session does not release its lock");
+    script_client_end(c);
 }
 
 /* Due times are wall-clock times, so no clock faults are injected. */

@@ -23,8 +23,6 @@ enum {
     OFFSET_START = -2,
 };
 
-#define MEMBER_ID "script-member-AAAAAAAA"
-
 static struct bytes batch_of(struct script_client *c, const struct script_producer *as,
                              const struct batch_builder_record *records, int32_t count)
 {
@@ -276,7 +274,7 @@ enum kafka_error script_try_join(struct script_client *c, int broker_count, cons
     }
     share_group_heartbeat_request_init(&rq);
     rq.group_id = group_id;
-    rq.member_id = BYTES(MEMBER_ID);
+    rq.member_id = BYTES(SCRIPT_MEMBER_ID);
     rq.subscribed_topic_names = (struct string_array){&topic_name, 1};
     return script_try(c, coordinator, API_SHARE_GROUP_HEARTBEAT, &rq, &rs)
                ? rs.error_code
@@ -292,7 +290,7 @@ enum kafka_error script_try_share_fetch(struct script_client *c, const char *gro
 
     share_fetch_request_init(&rq);
     rq.group_id = bytes_of(group);
-    rq.member_id = BYTES(MEMBER_ID);
+    rq.member_id = BYTES(SCRIPT_MEMBER_ID);
     rq.max_wait_ms = RETRY_US / US_PER_MS;
     rq.min_bytes = 1;
     rq.batch_size = rq.max_records = SHARE_RECORDS_MAX;

@@ -7,6 +7,8 @@
 #include "protocol/batch_builder.h"
 #include "tests/sim/script_client.h"
 
+#define SCRIPT_MEMBER_ID "script-member-AAAAAAAA"
+
 /* Produces one batch with acks=all and without a producer id to the current leader. The timestamps are set here. */
 struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
                                      const struct batch_builder_record *records, int32_t count);

@@ -253,7 +253,7 @@ static void acknowledge(struct world *w, int member)
 
 static void release_all(struct world *w, int member)
 {
-    share_spans_release_all(&w->state, member_name(member), 0, now(w));
+    share_spans_release_all(&w->state, member_name(member), 0, false, now(w));
     for (int64_t i = 0; i < RECORDS; i++) {
         if (holds(w, member, i)) {
             model_retry(w, &w->model.at[i], false);
@@ -434,10 +434,12 @@ TEST(share_state_keeps_the_locks_of_later_sessions)
         share_spans_lock(&s, span, &holder);
         span->session = sessions[i];
     }
-    share_spans_release_all(&s, holder.member, UINT32_MAX, (struct share_time){0});
+    share_spans_release_all(&s, holder.member, UINT32_MAX, true, (struct share_time){0});
+    CHECK(s.records[SHARE_RECORD_LOCKED] == 3 && span_is_held(share_spans_from(&s, 2)));
+    share_spans_release_all(&s, holder.member, UINT32_MAX, false, (struct share_time){0});
     CHECK_EQ(s.records[SHARE_RECORD_LOCKED], 2);
     CHECK(span_is_held(share_spans_from(&s, 0)) && span_is_held(share_spans_from(&s, 4)));
-    share_spans_release_all(&s, holder.member, 2, (struct share_time){0});
+    share_spans_release_all(&s, holder.member, 2, false, (struct share_time){0});
     CHECK_EQ(s.records[SHARE_RECORD_LOCKED], 0);
     share_spans_deinit(&s);
 }
@@ -520,7 +522,7 @@ TEST(share_state_with_unlimited_attempts_pauses_and_stops_counting_at_the_larges
     for (int attempt = 1; attempt < INT16_MAX + 10; attempt++) {
         share_spans_lock(&s, span, &holder);
         CHECK_EQ(span->delivery_count, MIN(attempt, INT16_MAX));
-        share_spans_release_all(&s, holder.member, 0, at);
+        share_spans_release_all(&s, holder.member, 0, false, at);
         CHECK_EQ(s.records[attempt < 5 ? SHARE_RECORD_AVAILABLE : SHARE_RECORD_WAITING], 1);
         at.wall_ms += 10;
         share_spans_advance(&s, at, 1);

@@ -383,6 +383,7 @@ static bool open_on_core(struct core *on, struct core_collect *collect)
     if (old != NULL) {
         share_session_drop(old);
     }
+    share_sessions_supersede(on, r->call.group, r->call.member, r->call.session);
     r->sessions += share_session_count(on);
     return false;
 }

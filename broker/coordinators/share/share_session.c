@@ -16,12 +16,14 @@ enum { RELEASING_BYTES_MAX = 1 << 20, RELEASE_RETRY_US = 10 * 1000 };
 struct share_sessions {
     struct map by_name;
     struct list closing;    /* sessions whose locks are being released */
+    struct map closed;      /* the closing sessions that are not superseded, by name */
     size_t releasing_bytes; /* memory of the calls that are releasing locks */
     uint64_t seed;
 };
 
 struct session_name {
     struct bytes group, member;
+    uint32_t serial; /* only for is_predecessor() */
 };
 
 int share_partition_compare(const void *a, const void *b)
@@ -50,7 +52,7 @@ static bool has_name(const struct map_link *link, const void *key)
 struct share_session *share_session_find(struct core *c, struct bytes group, struct bytes member)
 {
     const struct share_sessions *all = c->share_sessions;
-    const struct session_name name = {group, member};
+    const struct session_name name = {.group = group, .member = member};
     struct map_link *link =
         all == NULL ? NULL : map_find(&all->by_name, hash_of(all, group, member), has_name, &name);
 
@@ -99,6 +101,9 @@ static void session_free(struct share_session *s)
     ASSERT(list_empty(&s->fetches));
     if (list_linked(&s->closing_link)) {
         list_remove(&s->core->share_sessions->closing, &s->closing_link);
+        if (!s->is_superseded) {
+            map_remove(&s->core->share_sessions->closed, &s->link);
+        }
     }
     timer_wheel_cancel(&s->core->timers, &s->timer);
     if (s->release.parts != NULL) {
@@ -196,6 +201,7 @@ static void release_due(struct timer *t)
         parts[i].request.topic_id = s->partitions[i].topic_id;
         parts[i].request.partition = s->partitions[i].partition;
         parts[i].request.release = true;
+        parts[i].request.is_superseded = s->is_superseded;
         parts[i].request.is_shutdown = s->core->parting || s->core->stopping;
     }
     s->core->share_sessions->releasing_bytes += release_bytes(s);
@@ -220,8 +226,31 @@ static void connection_closed(struct core *c, struct close_watch *w)
     }
     session_unlist(s);
     list_add_last(&c->share_sessions->closing, &s->closing_link);
+    map_add(&c->share_sessions->closed, hash_of(c->share_sessions, s->group, s->member), &s->link);
     s->timer.fire = release_due;
     core_timer(c, &s->timer, 0);
+}
+
+static bool is_predecessor(const struct map_link *link, const void *key)
+{
+    const struct share_session *s = CONTAINER_OF(link, const struct share_session, link);
+    const struct session_name *name = key;
+
+    return has_name(link, name) && (int32_t)(name->serial - s->serial) > 0;
+}
+
+void share_sessions_supersede(struct core *c, struct bytes group, struct bytes member,
+                              uint32_t serial)
+{
+    struct share_sessions *all = c->share_sessions;
+    const struct session_name name = {group, member, serial};
+    struct map_link *link;
+
+    while (all != NULL && (link = map_find(&all->closed, hash_of(all, group, member),
+                                           is_predecessor, &name)) != NULL) {
+        map_remove(&all->closed, link);
+        CONTAINER_OF(link, struct share_session, link)->is_superseded = true;
+    }
 }
 
 /* ---- lifecycle ---- */
@@ -357,6 +386,7 @@ void share_sessions_free(struct core *c)
         session_free(CONTAINER_OF(link, struct share_session, closing_link));
     }
     map_deinit(&all->by_name);
+    map_deinit(&all->closed);
     mem_free(all);
     c->share_sessions = NULL;
 }

@@ -35,6 +35,7 @@ struct share_session {
     int64_t lock_version; /* version of the image that lock_ms was read from */
     struct map_link link;
     struct list_link closing_link;
+    bool is_superseded;  /* it is closing, and the member has opened a later session */
     struct list fetches; /* list of struct share_session_fetch */
     struct close_watch watch;
     struct timer timer;
@@ -56,6 +57,10 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
                                          struct list *close_watches);
 /* Frees the session without releasing the member's locks. Its fetches stop waiting. */
 void share_session_drop(struct share_session *s);
+/* Tells the member's closing sessions on this core that it has opened the session `serial`. Call it on every core before that session
+ * acquires records. */
+void share_sessions_supersede(struct core *c, struct bytes group, struct bytes member,
+                              uint32_t serial);
 /* Replaces `partitions` with an array of `count`, which the caller fills. If out of memory, changes nothing and returns false. */
 bool share_session_resize(struct share_session *s, int32_t count);
 /* Returns the duration of the group's locks, which every response includes. */
