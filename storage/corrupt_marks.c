@@ -76,7 +76,7 @@ void corrupt_marks_load(struct plog *l)
     buf_deinit(&files);
 }
 
-static void schedule(struct store *s, uint64_t wait_us)
+void corrupt_marks_review_in(struct store *s, uint64_t wait_us)
 {
     struct corrupt_marks *m = &s->scrub.marks;
     uint64_t at_us = MAX(env_now_us(s->env) + wait_us, (uint64_t)1);
@@ -86,7 +86,7 @@ static void schedule(struct store *s, uint64_t wait_us)
 
 void corrupt_marks_changed(struct store *s)
 {
-    schedule(s, 0);
+    corrupt_marks_review_in(s, 0);
 }
 
 static void mark_work(struct store_job *j)
@@ -112,11 +112,11 @@ static void mark_done(struct store *s, struct store_job *j)
     s->scrub.marks.jobs--;
     if (j->err == OK || j->err == ERR_NOT_FOUND) {
         x->segment->marked = x->creates;
-        schedule(s, 0);
+        corrupt_marks_review_in(s, 0);
     } else {
         log_warn("cannot record whether a segment is corrupt; will retry", "dir=%s cause=\"%s\"",
                  x->dir, j->why);
-        schedule(s, RETRY_FAILED_US);
+        corrupt_marks_review_in(s, RETRY_FAILED_US);
     }
     mark_drop(j);
 }
@@ -126,7 +126,7 @@ static void start_update(struct store *s, struct segment *g)
     struct mark_job *x = mem_zalloc(1, sizeof(*x));
 
     if (x == NULL) {
-        schedule(s, RETRY_US);
+        corrupt_marks_review_in(s, RETRY_US);
         return;
     }
     *x = (struct mark_job){.job = {.work = mark_work, .done = mark_done, .drop = mark_drop},
@@ -150,8 +150,13 @@ static void review_log(struct store *s, struct plog *l)
             start_update(s, g);
         }
         if (g->unverified && scrub_verify_when_idle(g)) {
-            schedule(s, RETRY_US);
+            corrupt_marks_review_in(s, RETRY_US);
         }
+    }
+    const uint64_t pause_us = rescan_run(l);
+
+    if (pause_us != UINT64_MAX) {
+        corrupt_marks_review_in(s, pause_us);
     }
 }
 

@@ -20,6 +20,8 @@ struct corrupt_marks {
 void corrupt_marks_load(struct plog *l);
 /* Call after segment.reported has changed. */
 void corrupt_marks_changed(struct store *s);
+/* Reviews all logs after this time at the latest. A review also continues their rescans (storage/recovery/rescan.h). */
+void corrupt_marks_review_in(struct store *s, uint64_t wait_us);
 /* Call once per turn of the event loop. */
 void corrupt_marks_run(struct store *s);
 /* Returns when corrupt_marks_run() next has work, or UINT64_MAX for never. */

@@ -54,6 +54,7 @@ static enum err take(const struct plog *l, struct checkpoint *c, struct buf *raf
     c->start_offset = MAX(l->start, MIN(l->start_said, l->end.offset));
     c->next_offset = l->end.offset;
     c->delta = l->end.delta;
+    c->needs_rescan = rescan_is_needed(l);
     c->epochs = l->epochs;
     c->epoch_count = l->epoch_count;
     if (last != NULL) {

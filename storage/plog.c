@@ -127,6 +127,7 @@ void plog_detach(struct plog *l)
     list_leave(&s->flush_queue, &l->flush_link);
     list_leave(&s->bypasses, &l->bypass.link);
     spill_detach(l);
+    rescan_forget(l);
     drop_memory(l);
 }
 

@@ -133,6 +133,10 @@ bool plog_aborted_start(struct plog *l, struct aborted_lookup *k)
     const int64_t step = aborted_files_step(aborted_spill_files(l->producers), k->from);
 
     ASSERT(k->task == NULL && k->out->len == 0);
+    if (k->from < k->end && rescan_is_awaited(l)) {
+        k->err = ERR_LIMIT;
+        return true;
+    }
     if (k->count_max > 0) {
         k->end = transactions_read_end(t, k->from, MIN(k->end, step), k->count_max);
     }

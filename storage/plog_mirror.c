@@ -85,16 +85,43 @@ static enum err change_add(struct plog *l, const struct mirror_change *change)
 }
 
 /* If a log is promoted before anything was copied to it, all of its producers are local. */
+static bool forgets_producers(enum mirror_mode before, enum mirror_mode after)
+{
+    return after == MIRROR_LOG_PROMOTED &&
+           (before == MIRROR_LOG_ENDING || before == MIRROR_LOG_COPYING);
+}
+
+bool mirror_forgets_producers_after(const struct plog *l, uint64_t index)
+{
+    for (size_t i = plog_mirror_count(l); i > 1 && l->raft->mirror[i - 1].index > index; i--) {
+        if (forgets_producers(l->raft->mirror[i - 2].entry.mode,
+                              l->raft->mirror[i - 1].entry.mode)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum err apply(struct plog *l, const struct mirror_change *change)
 {
     enum mirror_mode before = plog_mirror(l, NULL).mode;
 
     TRY(change_add(l, change));
-    if (change->entry.mode == MIRROR_LOG_PROMOTED &&
-        (before == MIRROR_LOG_ENDING || before == MIRROR_LOG_COPYING)) {
+    if (forgets_producers(before, change->entry.mode)) {
         producers_forget_sequences(l->producers);
     }
     return OK;
+}
+
+enum err mirror_reopen_transaction(struct transactions *t, struct bytes payload, int64_t offset)
+{
+    if (payload.len <= MIRROR_ENTRY_BYTES) {
+        return OK;
+    }
+    struct wire_reader r = wire_reader_of(bytes_slice(payload, MIRROR_ENTRY_BYTES, SIZE_MAX));
+    const int64_t producer_id = wire_i64(&r), first_offset = wire_i64(&r);
+
+    return transactions_reopen(t, producer_id, first_offset, offset);
 }
 
 enum err mirror_note(struct plog *l, uint64_t index, struct bytes payload)
@@ -102,13 +129,7 @@ enum err mirror_note(struct plog *l, uint64_t index, struct bytes payload)
     struct mirror_change change = {.index = index};
 
     TRY(mirror_entry_parse(payload, &change.entry));
-    if (payload.len > MIRROR_ENTRY_BYTES) {
-        struct wire_reader r = wire_reader_of(bytes_slice(payload, MIRROR_ENTRY_BYTES, SIZE_MAX));
-        const int64_t producer_id = wire_i64(&r), first_offset = wire_i64(&r);
-
-        TRY(transactions_reopen(producers_transactions(l->producers), producer_id, first_offset,
-                                l->end.offset));
-    }
+    TRY(mirror_reopen_transaction(producers_transactions(l->producers), payload, l->end.offset));
     return apply(l, &change);
 }
 

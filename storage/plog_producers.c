@@ -701,6 +701,11 @@ enum err spill_at_open(struct plog *l, bool is_last)
 
 enum err plog_load_producer(struct plog *l, int64_t producer_id)
 {
+    return rescan_is_awaited(l) ? ERR_AGAIN : spill_load_producer(l, producer_id);
+}
+
+enum err spill_load_producer(struct plog *l, int64_t producer_id)
+{
     struct spill_work *w = NULL;
 
     if (producers_is_loaded(l->producers, producer_id)) {
@@ -740,6 +745,7 @@ enum err plog_export_producers(struct plog *l, enum plog_export purpose, int64_t
     struct spill_work *w;
     enum err e;
 
+    TRY(rescan_is_awaited(l) ? ERR_AGAIN : OK);
     if (producers_file_count(l->producers) == aborted_spill_files(l->producers)->len ||
         offset == 0) {
         struct spill_job j = {0};

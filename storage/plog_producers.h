@@ -55,6 +55,8 @@ struct store_spill {
 
 /* Returns a number that changes when the log is truncated, reset or compacted, or when a spill file is dropped from its list. */
 uint64_t spill_version(const struct plog *l);
+/* Like plog_load_producer(), but does not wait for a rescan (storage/recovery/rescan.h). */
+enum err spill_load_producer(struct plog *l, int64_t producer_id);
 /* Limits the log lines about spill files to one a minute. */
 bool spill_may_warn(struct store *s);
 /* Call after the log's producer state has changed. */

@@ -123,6 +123,7 @@ static void forget_all(struct plog *l)
 {
     bypass_drop(l);
     removals_forget(l);
+    rescan_forget(l);
     while (!list_empty(&l->chunks)) {
         chunk_uncache(CONTAINER_OF(list_first(&l->chunks), struct chunk, in_log));
     }

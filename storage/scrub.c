@@ -473,6 +473,9 @@ int64_t plog_corrupt_offset(const struct plog *l)
 {
     const struct segment *g = first_corrupt(l);
 
+    if (g == NULL && rescan_is_needed(l)) {
+        return MAX(l->rescan.from, l->start);
+    }
     return g == NULL ? -1 : g->summary.base_offset;
 }
 

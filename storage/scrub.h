@@ -15,7 +15,8 @@
 /* True if corruption was found in the log and is not repaired yet. Takes time in proportion to the number of segments. */
 bool plog_has_corruption(const struct plog *l);
 
-/* Returns the base offset of the first corrupt segment, or -1 if there is none. Takes time in proportion to the number of segments. */
+/* Returns the base offset of the first corrupt segment, or -1 if there is none. A repaired range counts until its rescan has finished
+ * (storage/recovery/rescan.h). Takes time in proportion to the number of segments. */
 int64_t plog_corrupt_offset(const struct plog *l);
 /* Marks the segment with this offset as corrupt until it has been verified. Returns false if there is no such segment. */
 bool plog_presume_corrupt(struct plog *l, int64_t offset);

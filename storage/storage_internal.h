@@ -17,6 +17,7 @@
 #include "storage/recovery/checkpoint.h"
 #include "storage/recovery/deferred.h"
 #include "storage/recovery/recovered.h"
+#include "storage/recovery/rescan.h"
 #include "storage/recovery/segment_scan.h"
 #include "storage/reserve.h"
 #include "storage/room.h"
@@ -217,6 +218,7 @@ struct plog {
     struct log_spill spill;
     enum err damage; /* ERR_CORRUPT: its tail was not what it must be; appends are refused */
     struct damage_met met;
+    struct log_rescan rescan;
     int64_t damage_end; /* offsets below may be asked for in vain: they are damaged, not missing */
 
     struct list_link open_link, flying_link; /* store.open_logs, .flying_logs: has entries there */
@@ -506,6 +508,10 @@ struct mirror_change mirror_change_at(const struct plog *l, uint64_t index);
 enum err mirror_note_header(struct plog *l, const struct mirror_change *change);
 /* Applies an INTERNAL_MIRROR entry that ends at `index`. ERR_MALFORMED, ERR_NOMEM. */
 enum err mirror_note(struct plog *l, uint64_t index, struct bytes payload);
+/* Does nothing unless this mirror entry, which is at `offset`, reopens a transaction. ERR_NOMEM. */
+enum err mirror_reopen_transaction(struct transactions *t, struct bytes payload, int64_t offset);
+/* True if a promotion after this index has made the log forget its producers. */
+bool mirror_forgets_producers_after(const struct plog *l, uint64_t index);
 /* Forgets the entries that a later one up to the index `first` has replaced. */
 void mirror_first_moved(struct plog_raft *r, uint64_t first);
 /* The form of a change in checkpoints and snapshots: index and payload. Reading adds it to the log: ERR_MALFORMED, ERR_NOMEM. */

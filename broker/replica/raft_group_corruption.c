@@ -6,6 +6,8 @@
  *          still votes, and it wins an election that no intact replica can win.
  * RESTART  The offset of the corrupt segment is saved with the term and vote (raft_group_out.c). After a restart that segment
  *          counts as corrupt until it has been verified.
+ * STATE    A leader whose startup has skipped a corrupt range makes idempotent producers and read_committed consumers wait for the
+ *          repair (storage/recovery/rescan.h). It gives up after AWAITED_TICKS, or at once if it is the only member.
  * FAILURE  Without memory for the state below, elections ignore the corruption.
  */
 #include "broker/replica/raft_group_corruption.h"
@@ -13,12 +15,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/replica/raft_group_internal.h"
+#include "storage/recovery/rescan.h"
 #include "storage/scrub.h"
 
 enum {
     TICK_US = 500 * 1000,       /* plus a random jitter of up to the same length */
     VALID_US = 5 * 1000 * 1000, /* longer than the pause between two rounds of repair requests */
     INSISTED_US = 1000 * 1000,  /* longer than a transfer */
+    AWAITED_TICKS = 80,         /* about a minute, which allows for two rounds of repair requests */
 };
 
 /* Allocated when a member is corrupt for the first time. */
@@ -26,6 +30,7 @@ struct raft_group_corruption {
     struct raft_group *group;
     struct timer timer; /* runs while this replica is corrupt */
     bool is_own;
+    int awaited_ticks; /* spent as a leader that awaits a repair */
     uint64_t insisted_until_us;
     struct corrupt_peer {
         uint64_t replica_id, until_us;
@@ -93,6 +98,26 @@ static void notify_members(const struct raft_group *g, enum raft_notice_kind kin
     }
 }
 
+static void limit_wait_for_repair(struct raft_group_corruption *c)
+{
+    struct raft_group *g = c->group;
+    struct raft_configuration members;
+    bool settled;
+
+    if (!g->serving || !plog_awaits_repair(g->log)) {
+        return;
+    }
+    raft_group_members(g, &members, &settled);
+    c->awaited_ticks =
+        members.count == 1 ? AWAITED_TICKS : MIN(c->awaited_ticks + 1, (int)AWAITED_TICKS);
+    if (c->awaited_ticks == AWAITED_TICKS && plog_stop_awaiting_repair(g->log)) {
+        log_warn(
+            "no replica has repaired a corrupt range; continuing without its producers and "
+            "transaction markers",
+            "topic=%s partition=%d", plog_topic(g->log), g->config.key.partition);
+    }
+}
+
 /* Runs periodically while this replica is corrupt. The interval has random jitter, so that this replica's rebuild requests do not
  * always coincide with the leadership transfers of a leader that runs an older version. */
 static void tick(struct timer *t)
@@ -111,6 +136,7 @@ static void tick(struct timer *t)
     if (c->is_own) {
         core_timer(g->core, t, TICK_US + env_random(g->core->env) % TICK_US);
         plog_locate_corruption(g->log);
+        limit_wait_for_repair(c);
         (void)raft_group_rebuild_consider(g);
     }
 }
@@ -136,8 +162,8 @@ void raft_group_corruption_open(struct raft_group *g)
         log_warn("the replica was corrupt before the restart; verifying the segment again",
                  "topic=%s partition=%d offset=%" PRId64, plog_topic(g->log),
                  g->config.key.partition, offset);
-        raft_group_corruption_changed(g);
     }
+    raft_group_corruption_changed(g);
 }
 
 void raft_group_corruption_greet(struct raft_group *g, int32_t node)

@@ -530,7 +530,7 @@ enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t l
     struct survey v;
 
     if (s == NULL || s->compaction != NULL || l->damage != OK || l->failure != OK ||
-        store_refusal(s) != OK || list_empty(&l->segments) ||
+        rescan_holds_compaction(l) || store_refusal(s) != OK || list_empty(&l->segments) ||
         env_now_us(s->env) < l->compact_from_us) {
         return OK;
     }

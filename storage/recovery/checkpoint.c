@@ -11,6 +11,7 @@
  *          |  4 |     4 | CRC-32C of all from 8 on                                           |
  *          |  8 |     2 | version: 2 with a Raft state, else 1                               |
  *          | 10 |     2 | flags: 1 the times are wall-clock times; zero before format 4      |
+ *          |    |       | 2 the log needs a rescan, which older builds ignore                |
  *          | 12 |     4 | segments                                                           |
  *          | 16 |     4 | epochs                                                             |
  *          | 20 |     4 | samples                                                            |
@@ -36,7 +37,13 @@
 #include "protocol/wire.h"
 
 enum { CRC_AT = 4, CRC_FROM = 8, VERSION = 1, VERSION_RAFT = 2, HEADER_BYTES = 56 };
-enum { SEGMENT_BYTES = 48, EPOCH_BYTES = 12, SAMPLE_BYTES = 24, FLAG_WALL_CLOCK = 1 };
+enum {
+    SEGMENT_BYTES = 48,
+    EPOCH_BYTES = 12,
+    SAMPLE_BYTES = 24,
+    FLAG_WALL_CLOCK = 1,
+    FLAG_RESCAN = 2
+};
 
 static const uint8_t magic[4] = {'W', 'C', 'K', 'P'};
 
@@ -55,7 +62,7 @@ static void put_head(struct wire_writer *w, const struct checkpoint *c)
     wire_put_bytes(w, (struct bytes){magic, sizeof(magic)});
     wire_put_u32(w, 0);
     wire_put_u16(w, c->raft.len > 0 ? VERSION_RAFT : VERSION);
-    wire_put_u16(w, FLAG_WALL_CLOCK);
+    wire_put_u16(w, FLAG_WALL_CLOCK | (c->needs_rescan ? FLAG_RESCAN : 0));
     wire_put_u32(w, c->segment_count);
     wire_put_u32(w, c->epoch_count);
     wire_put_u32(w, c->sample_count);
@@ -184,7 +191,10 @@ enum err checkpoint_read(struct bytes file, struct checkpoint *out)
     if (version != VERSION && version != VERSION_RAFT) {
         return fail(ERR_UNSUPPORTED, "unsupported checkpoint version");
     }
-    c.has_ages = (wire_u16(&r) & FLAG_WALL_CLOCK) == 0;
+    const int flags = wire_u16(&r);
+
+    c.has_ages = (flags & FLAG_WALL_CLOCK) == 0;
+    c.needs_rescan = (flags & FLAG_RESCAN) != 0;
     c.segment_count = wire_u32(&r);
     c.epoch_count = wire_u32(&r);
     c.sample_count = wire_u32(&r);

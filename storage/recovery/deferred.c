@@ -306,7 +306,7 @@ static void move_log(struct plog *l, struct store *to)
         struct segment *g = CONTAINER_OF(link, struct segment, link);
 
         ASSERT(g->file < 0);
-        if (g->unverified) {
+        if (g->unverified || rescan_is_needed(l)) {
             corrupt_marks_changed(to);
         }
         if (list_linked(&g->index_lru)) {

@@ -4,16 +4,18 @@
  *          A bad batch below this floor is corruption. If a later segment or journal entry gives a position to resume at, the scan
  *          continues there, and reads of the range get ERR_CORRUPT. Otherwise the log's end is unknown: it opens with ERR_CORRUPT,
  *          and is readable up to the bad batch. A bad batch past the floor is a torn write and is truncated.
- * SKIPPING A repair restores only bytes. So a corrupt batch whose header is still usable is added to the producer state like any other.
+ * SKIPPING A corrupt batch is added to the producer state like any other if one wrong byte near its start explains its checksum. Any
+ *          other range needs a rescan after its repair (rescan.h).
  * EPOCHS   No checksum covers a batch's leader epoch. If a corrupt, higher one were believed, all later batches would be out of order.
  *          So a new epoch is compared with that of the next batch first.
  */
 #include "base/log.h"
 #include "base/mem.h"
+#include "protocol/batch_copy_range.h"
+#include "protocol/wire.h"
 #include "storage/recovery/opening.h"
 
-#include <limits.h>
-
+enum { CRC_AT = BATCH_CRC_FROM - sizeof(uint32_t) };
 enum { CORRECTED_BYTES_MAX = 96 }; /* covers a batch header, and a whole transaction marker */
 
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what)
@@ -109,6 +111,9 @@ static void skip_to(struct opening *o, struct segment *g, uint64_t position, int
     struct plog *l = o->log;
 
     opening_mark_corrupt(o, g);
+    if (offset > l->end.offset) {
+        rescan_add_range(l, l->end.offset, offset);
+    }
     l->end.at += position - g->summary.bytes;
     l->end.offset = offset;
     g->summary.bytes = position;
@@ -158,25 +163,62 @@ static bool is_followed(const struct opening *o, const struct segment *g, int64_
     return follows;
 }
 
-/* Returns true if one flipped bit near the start of the batch explains its wrong checksum, and corrects that bit. */
-static bool correct_bit(uint8_t *batch, size_t len)
+/* The difference between the stored and the computed checksum. It is linear in the bits of the batch. */
+static uint32_t syndrome(const uint8_t *batch, size_t len)
 {
-    for (size_t at = BATCH_CRC_FROM - sizeof(uint32_t); at < MIN(len, (size_t)CORRECTED_BYTES_MAX);
-         at++) {
-        for (int bit = 0; bit < CHAR_BIT; bit++) {
-            batch[at] ^= (uint8_t)(1U << bit);
-            if (batch_crc_ok((struct bytes){batch, len})) {
-                return true;
-            }
-            batch[at] ^= (uint8_t)(1U << bit);
-        }
-    }
-    return false;
+    return wire_load_u32(batch + CRC_AT) ^ batch_crc((struct bytes){batch, len});
 }
 
-/* Adds the corrupt batch that is_followed() has accepted, and that ends at the position `end`. Returns ERR_CORRUPT if its state is
- * unknown. A data batch needs only its header. is_followed() has confirmed the fields before the producer's, and the record count comes
- * after them, so a damaged range that reaches into the header from either side is noticed. */
+/* Returns the change of the byte at `at` that makes the checksum right, or 0 if there is none. */
+static uint8_t mask_for(uint8_t *batch, size_t len, size_t at, uint32_t found)
+{
+    uint32_t effects[UINT8_MAX + 1] = {0}; /* of each mask on the syndrome */
+
+    for (unsigned bit = 1; bit <= UINT8_MAX; bit *= 2) {
+        batch[at] ^= (uint8_t)bit;
+        const uint32_t effect = syndrome(batch, len) ^ found;
+
+        batch[at] ^= (uint8_t)bit;
+        for (unsigned mask = bit; mask < 2 * bit; mask++) {
+            effects[mask] = effects[mask - bit] ^ effect;
+            if (effects[mask] == found) {
+                return (uint8_t)mask;
+            }
+        }
+    }
+    return 0;
+}
+
+/* Returns true if one wrong byte near the start of the batch explains its wrong checksum, and corrects that byte. */
+static bool correct_byte(uint8_t *batch, size_t len)
+{
+    const uint32_t found = syndrome(batch, len);
+    uint8_t mask = 0;
+
+    for (size_t at = CRC_AT; mask == 0 && at < MIN(len, (size_t)CORRECTED_BYTES_MAX); at++) {
+        mask = mask_for(batch, len, at, found);
+        batch[at] ^= mask;
+    }
+    return mask != 0;
+}
+
+/* Reduces a header that no checksum confirms to what can do no harm. It keeps its producer only if it continues that producer's
+ * sequence, so that a log which is never repaired accepts the next batch. */
+static void distrust(const struct producers *p, struct batch_header *h)
+{
+    struct producer_duplicate old;
+    const bool continues = h->base_sequence > 0 && producers_know_sequence(p, h->producer_id) &&
+                           h->producer_id < COPY_RANGE_PRODUCER_MIN &&
+                           producers_epoch(p, h->producer_id) == h->producer_epoch &&
+                           producers_check(p, h, &old) == PRODUCER_APPEND;
+
+    h->producer_id = continues ? h->producer_id : BATCH_NO_PRODUCER_ID;
+    h->attributes = 0;
+    h->base_timestamp = h->max_timestamp = BATCH_NO_TIMESTAMP;
+}
+
+/* Adds the corrupt batch that is_followed() has accepted, and that ends at the position `end`. Returns ERR_CORRUPT if it cannot be
+ * corrected, and does not look like a data batch. */
 static enum err take_corrupt(struct opening *o, struct segment *g, int file, uint64_t end)
 {
     const size_t len = (size_t)(end - g->summary.bytes);
@@ -190,11 +232,15 @@ static enum err take_corrupt(struct opening *o, struct segment *g, int file, uin
     }
     enum err e = env_read(o->env, file, memory, len, g->summary.bytes, &got);
     if (e == OK) {
-        const bool is_exact = got == len && correct_bit(memory, len);
+        const bool is_exact = got == len && correct_byte(memory, len);
         const bool is_usable = got == len && batch_header_read(b.bytes, &b.header) == OK &&
                                (is_exact || (!batch_is_control(h) && h->record_count > 0 &&
                                              h->record_count - 1 <= h->last_offset_delta));
 
+        if (is_usable && !is_exact) {
+            distrust(o->log->producers, &b.header);
+            rescan_add_range(o->log, h->base_offset, batch_next_offset(h));
+        }
         e = is_usable ? opening_take(o, g, &b) : ERR_CORRUPT;
     }
     mem_free(memory);

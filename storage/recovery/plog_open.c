@@ -400,6 +400,9 @@ static enum err take_checkpoint(struct opening *o)
     l->end.delta = c->delta;
     TRY(take_segments(o));
     l->checkpoint_at = l->end.at;
+    if (c->needs_rescan) {
+        rescan_add_range(l, 0, c->next_offset);
+    }
     return OK;
 }
 

@@ -250,6 +250,7 @@ static void repair_done(struct store *s, struct store_job *j)
         e = e == OK ? ERR_CORRUPT : OK;
     } else if (e == OK) {
         l->met.known = m->segment->reported = false;
+        l->rescan.retry_us = 0;
         s->stats.mended_ranges++;
         log_info("repaired corrupt data with a copy from another replica",
                  "offset=%" PRId64 " file=%s position=%" PRIu64, m->place.offset, m->path,
