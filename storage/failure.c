@@ -5,6 +5,7 @@
  *            logs of the core must not wait for it.
  * QUARANTINE Journal files with its entries cannot be reused, and the journal has only a few files. So once none of its entries is
  *            in flight, a job copies them to a separate file (journal/quarantine.c), and the journal continues without them.
+ *            A log that owes a checkpoint also needs the files of earlier runs (recovery/deferred.c), so the copy includes those.
  * LIMIT      Quarantine files may be as large as the journal itself. If the entries do not fit or cannot be written, all logs of the
  *            journal refuse appends until the next startup. On a full disk the copy is retried.
  * READS      Records in memory are served until other logs need the space. The rest is read from the file. A bad checksum there is
@@ -24,6 +25,9 @@ static enum err refusal(const struct plog *l, enum plog_role role)
 {
     if (l->failure != OK) {
         return l->failure;
+    }
+    if (l->owes_lost_end) {
+        return ERR_NOSPACE;
     }
     return list_linked(&l->failed_link) ? l->store->journal_err : reserve_refusal(l->store, role);
 }
@@ -96,7 +100,8 @@ void plog_fail(struct plog *l, const char *why)
         "a write or fsync failed; the partition accepts no writes on this broker until it restarts",
         "log=%s-%" PRId32 " core=%d cause=\"%s\"", l->topic, l->key.partition, s->config.core,
         why == NULL ? "" : why);
-    l->stranded_from = plog_needed_from(l);
+    /* The entries of earlier runs are replayed again, so all of this run must follow them. */
+    l->stranded_from = l->owes_checkpoint ? 1 : plog_needed_from(l);
     if (l->stranded_from != 0) {
         list_add_last(&s->stranded, &l->stranded_link);
     }
@@ -119,6 +124,7 @@ void plog_fail(struct plog *l, const char *why)
 struct quarantine_job {
     struct store_job job;
     struct quarantine_order order;
+    bool has_old_files; /* it also reads the journals of earlier runs */
 };
 
 static void quarantine_work(struct store_job *j)
@@ -146,7 +152,8 @@ static bool ordered(const struct quarantine_order *o, const struct plog *l)
 
 static void quarantine_done(struct store *s, struct store_job *j)
 {
-    const struct quarantine_order *o = &CONTAINER_OF(j, struct quarantine_job, job)->order;
+    const struct quarantine_job *x = CONTAINER_OF(j, struct quarantine_job, job);
+    const struct quarantine_order *o = &x->order;
 
     s->quarantine_busy = false;
     if (j->err == OK) {
@@ -157,6 +164,9 @@ static void quarantine_done(struct store *s, struct store_job *j)
             if (ordered(o, l)) {
                 list_remove(&s->stranded, link);
                 l->stranded_from = 0;
+            }
+            if (x->has_old_files && ordered(o, l)) {
+                deferred_checkpoint_done(l);
             }
         }
     } else {
@@ -172,19 +182,27 @@ static bool has_no_entries_in_flight(const struct plog *l)
            !list_linked(&l->failed_link);
 }
 
-static enum err quarantine_fill(struct store *s, const struct journal *j,
-                                struct quarantine_order *o)
+static enum err quarantine_fill(struct store *s, const struct journal *j, struct quarantine_job *x)
 {
+    struct quarantine_order *o = &x->order;
     uint64_t from = UINT64_MAX;
+    bool wants_old_files = false;
 
     list_for_each (&s->stranded, link) {
         const struct plog *l = CONTAINER_OF(link, struct plog, stranded_link);
 
-        if (has_no_entries_in_flight(l)) {
+        /* A copy reads the same files for all its logs, and only those that owe a checkpoint may get old entries. */
+        if (has_no_entries_in_flight(l) &&
+            (o->key_count == 0 || l->owes_checkpoint == wants_old_files)) {
+            wants_old_files = l->owes_checkpoint;
             TRY(quarantine_order_key(o, &l->key));
             from = MIN(from, l->stranded_from);
         }
     }
+    o->bytes_max = j->bytes_max - MIN(j->bytes_max, s->quarantine_bytes);
+    /* A corrupt file would fail the copy, and with it the whole store. The old files then stay until the next startup. */
+    x->has_old_files = wants_old_files && s->disk->recovery->damaged_count == 0;
+    TRY(x->has_old_files ? quarantine_order_old_files(o, s->disk->recovery) : OK);
     list_for_each (&j->used, link) {
         const struct journal_file *f = CONTAINER_OF(link, struct journal_file, link);
 
@@ -195,7 +213,6 @@ static enum err quarantine_fill(struct store *s, const struct journal *j,
     o->incarnation = j->incarnation;
     o->core = (uint32_t)s->config.core;
     o->number = ++s->quarantine_count;
-    o->bytes_max = j->bytes_max - MIN(j->bytes_max, s->quarantine_bytes);
     return OK;
 }
 
@@ -212,7 +229,7 @@ void quarantine_run(struct store *s)
     x->job = (struct store_job){
         .work = quarantine_work, .done = quarantine_done, .drop = quarantine_drop, .store = s};
     quarantine_order_init(&x->order, s->journal_dir);
-    enum err e = quarantine_fill(s, journal_lock(&s->journal), &x->order);
+    enum err e = quarantine_fill(s, journal_lock(&s->journal), x);
     journal_unlock(&s->journal);
     if (e != OK || x->order.key_count == 0) {
         quarantine_drop(&x->job);

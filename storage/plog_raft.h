@@ -83,7 +83,8 @@ bool plog_end_was_lost(const struct plog *l);
 int32_t plog_lost_epoch(const struct plog *l);
 /* True if the log is empty because its folder was removed (storage/recovery/witness.h). */
 bool plog_folder_was_lost(const struct plog *l);
-/* Blocks. Saves that the log has lost an end whose last leader epoch was at least `epoch`. The log fails if this cannot be saved. */
+/* Blocks. Saves that the log has lost an end whose last leader epoch was at least `epoch`. On a full disk the store retries,
+ * and the log refuses all entries with ERR_NOSPACE meanwhile. Any other error fails the log. */
 void plog_save_lost_end(struct plog *l, int32_t epoch);
 /* Blocks. Makes the closed log in `dir` open with a lost end, because its files are not the ones that it wrote. It must have a segment or a
  * checkpoint. This has no effect if its end is corrupt, or if a journal knows its end. Returns the errors of the disk. */

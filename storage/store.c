@@ -259,6 +259,7 @@ void store_commit(struct store *s, uint64_t now_us)
     commit_try_again(s);
     quarantine_run(s);
     deferred_run(s);
+    lost_ends_run(s);
     reserve_run(s);
     removal_run(s);
     compaction_run(s);

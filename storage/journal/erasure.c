@@ -142,8 +142,12 @@ static void begin_round(struct store *s)
         return;
     }
     x->job = (struct store_job){.work = erasure_work, .done = erasure_done, .drop = erasure_drop};
-    x->keys = e->deleted_keys;
-    buf_init(&e->deleted_keys, KEYS_BYTES_MAX);
+    buf_init(&x->keys, KEYS_BYTES_MAX);
+    /* Deferred logs know the positions of their entries in old quarantine files, so those are not rewritten yet. */
+    if (!s->deferred.keeps_journals) {
+        x->keys = e->deleted_keys;
+        buf_init(&e->deleted_keys, KEYS_BYTES_MAX);
+    }
     e->due_us = 0;
     e->trimmed_us = s->config.erases_trimmed ? s->now_us : 0;
     e->busy = true;

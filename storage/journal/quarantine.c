@@ -42,6 +42,12 @@ enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key 
     return OK;
 }
 
+static enum err add_file(struct quarantine_order *o, const char *name, uint64_t end)
+{
+    TRY(buf_add(&o->ends, (struct bytes){(const uint8_t *)&end, sizeof(end)}));
+    return buf_add(&o->files, (struct bytes){(const uint8_t *)name, strlen(name) + 1});
+}
+
 enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
                                const struct journal_file *f)
 {
@@ -50,10 +56,21 @@ enum err quarantine_order_file(struct quarantine_order *o, const struct journal 
     if (f->durable == 0) {
         return OK; /* skip the file: it may still have the header and the entries of its previous use */
     }
-    TRY(buf_add(&o->ends, (struct bytes){(const uint8_t *)&f->durable, sizeof(f->durable)}));
     journal_path(j, f->number, path);
-    const char *name = strrchr(path, '/') + 1;
-    return buf_add(&o->files, (struct bytes){(const uint8_t *)name, strlen(name) + 1});
+    return add_file(o, strrchr(path, '/') + 1, f->durable);
+}
+
+enum err quarantine_order_old_files(struct quarantine_order *o, const struct store_recovery *r)
+{
+    for (uint32_t i = 0; i < r->file_count; i++) {
+        const struct recovered_file *f = &r->files[i];
+
+        if (f->generation != 0 && f->groups_end != 0) {
+            TRY(add_file(o, f->name, f->groups_end));
+            o->bytes_max += f->groups_end;
+        }
+    }
+    return OK;
 }
 
 /* -- writing -- */

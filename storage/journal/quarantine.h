@@ -31,6 +31,9 @@ void quarantine_order_deinit(struct quarantine_order *o);
 enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key);
 enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
                                const struct journal_file *f);
+/* Adds all files that startup has scanned, and raises bytes_max by their size. It reads only fields that are constant after the scan.
+ * Can fail with ERR_NOMEM. */
+enum err quarantine_order_old_files(struct quarantine_order *o, const struct store_recovery *r);
 
 /* Blocks. Reads the listed files, and copies the entries of the listed logs. */
 enum err quarantine_copy(struct env *env, struct quarantine_order *o);

@@ -52,7 +52,8 @@ void move_hold_set(struct plog_move *m, enum move_hold hold)
 bool move_settle(struct plog *l)
 {
     if (list_linked(&l->open_link) || list_linked(&l->flying_link) ||
-        list_linked(&l->failed_link) || l->flush_busy || l->stable.at < l->end.at) {
+        list_linked(&l->failed_link) || l->flush_busy || l->stable.at < l->end.at ||
+        l->owes_lost_end) {
         return false;
     }
     bypass_leave(l);

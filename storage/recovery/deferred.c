@@ -6,7 +6,7 @@
  * OPEN     A job opens some logs as startup does, in a scratch store, and syncs their files. The core moves them into its store and
  *          notifies the owners, which replace their placeholders.
  * OWED     A log that was opened, but whose checkpoint could not be renamed, also needs the old files. Its flushes retry the checkpoint.
- *          If it fails or is closed before that, the old files stay until the next startup, unless the log is deleted.
+ *          If it fails before that, its entries are copied from them (failure.c).
  * SHARED   All stores share the recovery state from startup. Only jobs touch it, and they run one at a time on the slow lane. The job
  *          that finds no store waiting any more removes the old files. Each store learns of that with its next job.
  */
@@ -67,7 +67,7 @@ static struct deferred_log *find(const struct store *s, const struct plog_key *k
 
 void deferred_init(struct deferred *d)
 {
-    *d = (struct deferred){.due_us = UINT64_MAX};
+    *d = (struct deferred){.due_us = UINT64_MAX, .lost_ends_due_us = UINT64_MAX};
     list_init(&d->queue);
 }
 
@@ -363,15 +363,23 @@ static void deferred_done(struct store *s, struct store_job *j)
         d->due_us = UINT64_MAX;
         d->keeps_journals = false;
         s->reserve.due_us = s->now_us;
+        if (s->erasure.deleted_keys.len > 0) {
+            erasure_schedule(s);
+        }
         log_info("the journal is replayed; no partition waits for disk space any more", "core=%d",
                  s->config.core);
     }
     deferred_drop(j);
 }
 
+static uint64_t job_deadline_us(const struct deferred *d)
+{
+    return d->busy ? UINT64_MAX : d->due_us;
+}
+
 uint64_t deferred_deadline_us(const struct store *s)
 {
-    return s->deferred.busy ? UINT64_MAX : s->deferred.due_us;
+    return MIN(job_deadline_us(&s->deferred), s->deferred.lost_ends_due_us);
 }
 
 static void want_owed_checkpoints(struct store *s)
@@ -389,7 +397,7 @@ void deferred_run(struct store *s)
 {
     struct deferred *d = &s->deferred;
 
-    if (deferred_deadline_us(s) > s->now_us) {
+    if (job_deadline_us(d) > s->now_us) {
         return;
     }
     struct deferred_job *x = mem_zalloc(1, sizeof(*x));
@@ -410,7 +418,9 @@ void deferred_run(struct store *s)
     if (d->checkpoints_owed > 0) {
         want_owed_checkpoints(s);
     }
-    x->reports = d->unopened == 0 && d->checkpoints_owed == 0 && !d->has_reported;
+    /* A copy may still read the old files for a log that was deleted meanwhile. */
+    x->reports =
+        d->unopened == 0 && d->checkpoints_owed == 0 && !s->quarantine_busy && !d->has_reported;
     d->has_reported = d->has_reported || x->reports;
     d->busy = true;
     store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);

@@ -10,11 +10,12 @@
 #include "storage/plog.h"
 
 struct deferred {
-    struct map logs;         /* struct deferred_log, by key */
-    struct list queue;       /* logs to open, in the order of the next attempts */
-    size_t unopened;         /* number of logs that are not yet opened, failed or deleted */
-    size_t checkpoints_owed; /* number of logs with owes_checkpoint */
-    uint64_t due_us;         /* when the next job starts; UINT64_MAX: never */
+    struct map logs;           /* struct deferred_log, by key */
+    struct list queue;         /* logs to open, in the order of the next attempts */
+    size_t unopened;           /* number of logs that are not yet opened, failed or deleted */
+    size_t checkpoints_owed;   /* number of logs with owes_checkpoint */
+    uint64_t due_us;           /* when the next job starts; UINT64_MAX: never */
+    uint64_t lost_ends_due_us; /* when lost_ends_run() retries; UINT64_MAX: never */
     bool
         keeps_journals; /* journal files of earlier runs still exist, so none of this run may be recycled */
     bool busy;          /* a job is in flight */
@@ -30,7 +31,7 @@ void deferred_deinit(struct deferred *d);
 enum err deferred_add(struct plog *l);
 /* Call for an open log whose checkpoint found no room at startup. The old journal files stay until a flush has written one. */
 void deferred_checkpoint_add(struct plog *l);
-/* Call when a log has a new durable checkpoint, or needs none any more. Does nothing if it owes none. */
+/* Call when a log has a new durable checkpoint, or needs the old journal files no longer. Does nothing if it owes none. */
 void deferred_checkpoint_done(struct plog *l);
 /* Call when startup ends without removing the old journal files. */
 void deferred_begin(struct store *s, const char *why);
@@ -42,5 +43,7 @@ void deferred_forget(struct plog *l);
 
 /* Call once per turn of the event loop. */
 void deferred_run(struct store *s);
-/* Returns when deferred_run() next has work, or UINT64_MAX for never. */
+/* Returns when deferred_run() or lost_ends_run() next has work, or UINT64_MAX for never. */
 uint64_t deferred_deadline_us(const struct store *s);
+/* lost_end_file.c: call once per turn of the event loop. Retries plog_save_lost_end() where it found no space, and then blocks. */
+void lost_ends_run(struct store *s);

@@ -120,11 +120,41 @@ static enum err save_with_folder(struct plog *l)
     return e;
 }
 
+static void try_to_save(struct plog *l)
+{
+    const enum err e = save_with_folder(l);
+
+    l->owes_lost_end = e != OK && store_refusal_of(e) == ERR_NOSPACE;
+    if (l->owes_lost_end) {
+        l->store->deferred.lost_ends_due_us = env_now_us(l->store->env) + RETRY_US;
+    } else if (e != OK) {
+        plog_fail(l, err_crumb());
+    }
+}
+
 void plog_save_lost_end(struct plog *l, int32_t epoch)
 {
     l->end_lost = l->ends_at_loss = true;
     l->lost_epoch = MAX(l->lost_epoch, epoch);
-    if (save_with_folder(l) != OK) {
-        plog_fail(l, err_crumb());
+    try_to_save(l);
+}
+
+/* Saves one log in each turn, because that blocks the core. */
+void lost_ends_run(struct store *s)
+{
+    if (s->deferred.lost_ends_due_us > s->now_us) {
+        return;
     }
+    list_for_each (&s->logs, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, link);
+
+        if (l->owes_lost_end && !l->gone && l->failure == OK) {
+            try_to_save(l);
+            if (!l->owes_lost_end) {
+                plog_tell(l, l->failure);
+            }
+            return;
+        }
+    }
+    s->deferred.lost_ends_due_us = UINT64_MAX;
 }

@@ -301,6 +301,51 @@ SCENARIO(a_replica_whose_checkpoint_finds_no_space_at_startup_recovers, SIM_FEW_
     cluster_stage_teardown(&s);
 }
 
+static bool first_broker_has_space(void *stage)
+{
+    const struct cluster_stage *s = stage;
+    struct node *n = s->brokers[0].node;
+
+    for (int i = 0; i < n->core_count; i++) {
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
+        {
+            if (plog_state(CONTAINER_OF(link, const struct partition, link)->log) == ERR_NOSPACE) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+SCENARIO(a_replica_that_fails_while_it_owes_a_checkpoint_stops_no_other, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
+    struct sim_disk_fault fault = {.op = SIM_DISK_RENAME,
+                                   .path_part = "-1/checkpoint",
+                                   .nth = 1,
+                                   .for_ever = true,
+                                   .err = ERR_NOSPACE};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
+    struct sim_disk *d = sim_node_disk(s.brokers[0].machine);
+
+    sim_disk_fault_add(d, &fault);
+    cluster_stage_power_cut(&s, 0);
+    sim_run_for(run->sim, sim_random_below(s.random, SETTLE_US));
+    sim_disk_faults_clear(d);
+    fault.err = ERR_IO;
+    sim_disk_fault_add(d, &fault);
+    SCENARIO_CHECK(cluster_stage_wait(&s, first_broker_has_space, WAIT_US),
+                   "a replica refuses writes although there is space");
+    sim_run_for(run->sim, sim_random_below(s.random, SETTLE_US));
+    free_disks(&s);
+    cluster_stage_blackout(&s);
+    cluster_stage_check(&s);
+    cluster_stage_teardown(&s);
+}
+
 /* ---- another program takes all that a broker frees ---- */
 
 static void check_restart(struct cluster_stage *s, int broker)

@@ -4,6 +4,7 @@
 #include "base/env_linux.h"
 #include "base/mem.h"
 #include "storage/recovery/deferred.h"
+#include "storage/recovery/opening.h"
 #include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
@@ -35,6 +36,7 @@ static enum err open_all(struct many *m, struct store_recovery *r)
                                   .data_dir = DATA_DIR,
                                   .memory_bytes_max = MEMORY_BYTES,
                                   .files_max = STORE_FILES_MIN,
+                                  .erase_delay_us = RETRY_US,
                                   .recovery = r,
                                   .read_lane = m->read_lane};
 
@@ -201,13 +203,18 @@ TEST(a_checkpoint_that_finds_no_space_at_startup_defers_its_log)
     check_and_free(&m, 2);
 }
 
-static void fail_checkpoints(const struct many *m, enum sim_disk_op op)
+static void fail_files(const struct many *m, enum sim_disk_op op, const char *path_part, enum err e)
 {
     const struct sim_disk_fault fault = {
-        .op = op, .path_part = "-4/checkpoint", .nth = 1, .for_ever = true, .err = ERR_NOSPACE};
+        .op = op, .path_part = path_part, .nth = 1, .for_ever = true, .err = e};
 
-    sim_disk_faults_clear(sim_node_disk(m->node));
     sim_disk_fault_add(sim_node_disk(m->node), &fault);
+}
+
+static void fail_checkpoints(const struct many *m, enum sim_disk_op op)
+{
+    sim_disk_faults_clear(sim_node_disk(m->node));
+    fail_files(m, op, "-4/checkpoint", ERR_NOSPACE);
 }
 
 /* Runs the store's retries a few times. */
@@ -216,8 +223,7 @@ static void retry(const struct many *m)
     m->store->inline_jobs = true;
     for (int i = 0; i < 3; i++) {
         m->store->now_us = MAX(m->store->now_us, env_now_us(m->env)) + 10 * (uint64_t)RETRY_US;
-        deferred_run(m->store);
-        flush_run(m->store);
+        store_commit(m->store, m->store->now_us);
     }
 }
 
@@ -259,6 +265,71 @@ TEST(deleting_a_log_that_owes_a_checkpoint_releases_the_old_journals)
     sim_free(m.sim);
 }
 
+/* The log's votes are in the journals of two runs. Returns true if the crash in operation `n` has happened. */
+static bool fail_while_checkpoint_is_owed(uint64_t n)
+{
+    struct many m = after_elections(n, 2);
+    struct sim_disk *disk = sim_node_disk(m.node);
+
+    fail_checkpoints(&m, SIM_DISK_RENAME);
+    CHECK_OK(start(&m));
+    elect(&m, 3);
+    sim_disk_faults_clear(disk);
+    fail_files(&m, SIM_DISK_WRITE, "-4/checkpoint", ERR_IO);
+    (n % 3 != 0 ? sim_disk_crash_in : sim_disk_kill_in)(disk, n);
+    retry(&m);
+    retry(&m);
+    const bool crashed = sim_node_crashed(m.node);
+
+    if (!crashed) {
+        sim_disk_crash_in(disk, 0);
+        for (int i = 0; i < LOGS; i++) {
+            CHECK_EQ(plog_state(m.logs[i]), i == FAILING ? ERR_IO : OK);
+        }
+    }
+    sim_disk_faults_clear(disk);
+    end_process(&m, true);
+    check_and_free(&m, 3);
+    return crashed;
+}
+
+TEST(a_log_that_fails_while_it_owes_a_checkpoint_leaves_the_others_writable)
+{
+    for (uint64_t n = 1; fail_while_checkpoint_is_owed(n); n++) {
+    }
+}
+
+/* Both logs have their entries in one quarantine file. */
+TEST(deleting_a_deferred_log_keeps_the_quarantined_entries_of_another)
+{
+    for (int deleted = FAILING; deleted <= FAILING + 1; deleted++) {
+        const int kept = 2 * FAILING + 1 - deleted;
+        struct many m = after_elections(1, 2);
+
+        for (int i = 0; i < 2; i++) {
+            end_process(&m, true);
+            sim_disk_faults_clear(sim_node_disk(m.node));
+            fail_files(&m, SIM_DISK_WRITE, "-4/checkpoint", i == 0 ? ERR_IO : ERR_NOSPACE);
+            fail_files(&m, SIM_DISK_WRITE, "-5/checkpoint", i == 0 ? ERR_IO : ERR_NOSPACE);
+            CHECK_OK(start(&m));
+        }
+        m.store->inline_jobs = true;
+        plog_delete(m.logs[deleted]);
+        m.logs[deleted] = NULL;
+        retry(&m);
+        sim_disk_faults_clear(sim_node_disk(m.node));
+        retry(&m);
+        CHECK(plog_can_reopen(m.logs[kept]));
+        end_process(&m, true);
+        CHECK_OK(start(&m));
+        CHECK_OK(plog_state(m.logs[kept]));
+        CHECK(bytes_equal(plog_note(m.logs[kept]), BYTES("\2")));
+        CHECK_EQ(plog_bound_last(m.logs[kept]).index, 2);
+        end_process(&m, true);
+        sim_free(m.sim);
+    }
+}
+
 TEST(a_deferred_log_whose_rename_finds_no_space_stays_deferred)
 {
     struct many m = after_elections(1, 2);
@@ -288,7 +359,6 @@ TEST(an_fsync_of_a_checkpoint_that_finds_no_space_at_startup_fails_its_log)
     check_and_free(&m, 2);
 }
 
-/* Its owner calls plog_save_lost_end(), which would fail the log. */
 TEST(a_log_whose_folder_is_lost_is_deferred_until_the_loss_can_be_saved)
 {
     struct many m = after_elections(1, 1);
@@ -305,6 +375,34 @@ TEST(a_log_whose_folder_is_lost_is_deferred_until_the_loss_can_be_saved)
     sim_disk_free_files_set(sim_node_disk(m.node), UINT64_MAX);
     retry(&m);
     CHECK(plog_can_reopen(m.logs[FAILING]));
+    end_process(&m, true);
+    sim_free(m.sim);
+}
+
+/* The space that the opening has measured can be gone when the owner saves the loss. */
+TEST(a_lost_end_that_finds_no_space_is_saved_later)
+{
+    struct many m = after_elections(1, 1);
+    char dir[ENV_PATH_BYTES];
+    uint64_t ticket;
+
+    CHECK_OK(start(&m));
+    plog_dir(m.logs[FAILING], dir);
+    end_process(&m, false);
+    CHECK_OK(remove_dir(m.env, dir, true));
+    witness_make(m.env, dir);
+    CHECK_OK(start(&m));
+    fail_files(&m, SIM_DISK_WRITE, LOST_END_FILE, ERR_NOSPACE);
+    plog_save_lost_end(m.logs[FAILING], 7);
+    retry(&m);
+    CHECK_EQ(plog_state(m.logs[FAILING]), ERR_NOSPACE);
+    CHECK_ERR(plog_note_set(m.logs[FAILING], BYTES("vote"), &ticket), ERR_NOSPACE);
+    sim_disk_faults_clear(sim_node_disk(m.node));
+    retry(&m);
+    CHECK_OK(plog_state(m.logs[FAILING]));
+    end_process(&m, true);
+    CHECK_OK(start(&m));
+    CHECK_EQ(plog_lost_epoch(m.logs[FAILING]), 7);
     end_process(&m, true);
     sim_free(m.sim);
 }
