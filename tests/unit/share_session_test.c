@@ -55,6 +55,38 @@ TEST(a_session_takes_its_memory_to_the_new_core)
     check_empty(to);
 }
 
+TEST(a_session_that_moves_while_another_is_opened_assumes_a_successor)
+{
+    enum { OPENED_BEFORE, STILL_OPENING, OPENED_MEANWHILE, CASE_COUNT };
+
+    for (int which = 0; which < CASE_COUNT; which++) {
+        struct env env = {.v = &calls};
+        struct core *from = bare_core(arena, &env), *to = bare_core(arena, &env),
+                    *third = bare_core(arena, &env);
+        struct list moving = {0}, staying = {0};
+        struct share_session *other = NULL;
+
+        to->node = third->node = from->node;
+        struct share_session *s = share_session_open(from, GROUP, MEMBER, &moving);
+
+        if (which != OPENED_MEANWHILE) {
+            other = share_session_open(third, GROUP, BYTES("other"), &staying);
+        }
+        from->node->share_sessions_opening = which == STILL_OPENING;
+        close_watches_move(NULL, &moving);
+        if (which == OPENED_MEANWHILE) {
+            other = share_session_open(third, GROUP, MEMBER, &staying);
+        }
+        close_watches_move(to, &moving);
+        CHECK_EQ(s->may_be_superseded, which != OPENED_BEFORE);
+        share_session_drop(s);
+        share_session_drop(other);
+        check_empty(from);
+        check_empty(to);
+        check_empty(third);
+    }
+}
+
 TEST(the_newer_session_stays_when_two_of_a_member_meet)
 {
     for (int mover_is_newer = 0; mover_is_newer < 2; mover_is_newer++) {

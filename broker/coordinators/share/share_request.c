@@ -393,6 +393,7 @@ static void open_done(struct core_collect *collect)
     struct share_request *r = CONTAINER_OF(collect, struct share_request, collect);
     struct share_session *s = share_session_find(r->call.core, r->call.group, r->call.member);
 
+    r->call.core->node->share_sessions_opening--;
     if (s == NULL) {
         r->error = KAFKA_SHARE_SESSION_NOT_FOUND;
     } else if ((int64_t)r->sessions >
@@ -412,10 +413,12 @@ static void open_session(struct share_request *r, struct share_session *old)
     if (old != NULL) {
         share_session_drop(old);
     }
+    r->call.core->node->share_sessions_opening++;
     struct share_session *s =
         share_session_open(r->call.core, r->call.group, r->call.member, r->rq->close_watches);
     r->forgotten_count = 0;
     if (s == NULL || !merge(r, s) || !update_partitions(r, s)) {
+        r->call.core->node->share_sessions_opening--;
         r->error = KAFKA_SHARE_SESSION_LIMIT_REACHED;
         continue_with(r, s);
         return;

@@ -201,7 +201,7 @@ static void release_due(struct timer *t)
         parts[i].request.topic_id = s->partitions[i].topic_id;
         parts[i].request.partition = s->partitions[i].partition;
         parts[i].request.release = true;
-        parts[i].request.is_superseded = s->is_superseded;
+        parts[i].request.is_superseded = s->is_superseded || s->may_be_superseded;
         parts[i].request.is_shutdown = s->core->parting || s->core->stopping;
     }
     s->core->share_sessions->releasing_bytes += release_bytes(s);
@@ -296,9 +296,13 @@ static void connection_moved(struct core *to, struct close_watch *w)
     struct share_session *s = CONTAINER_OF(w, struct share_session, watch);
 
     if (to != NULL) {
+        s->may_be_superseded |= to->node->share_session_serial != s->departure_serial;
         session_arrive(s, to);
         return;
     }
+    s->departure_serial = s->core->node->share_session_serial;
+    s->may_be_superseded |=
+        s->departure_serial != s->serial && s->core->node->share_sessions_opening > 0;
     session_unlist(s);
     fetches_end(s); /* end the session's fetches that came on other connections */
     memory_release(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));

@@ -35,8 +35,11 @@ struct share_session {
     int64_t lock_version; /* version of the image that lock_ms was read from */
     struct map_link link;
     struct list_link closing_link;
-    bool is_superseded;  /* it is closing, and the member has opened a later session */
-    struct list fetches; /* list of struct share_session_fetch */
+    bool is_superseded; /* it is closing, and the member has opened a later session */
+    /* A session that is between cores cannot be told of its successor. So it assumes one if any session was being opened meanwhile. */
+    bool may_be_superseded;
+    uint32_t departure_serial; /* the node's latest serial number when the move began */
+    struct list fetches;       /* list of struct share_session_fetch */
     struct close_watch watch;
     struct timer timer;
     struct share_call release;
@@ -58,7 +61,7 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
 /* Frees the session without releasing the member's locks. Its fetches stop waiting. */
 void share_session_drop(struct share_session *s);
 /* Tells the member's closing sessions on this core that it has opened the session `serial`. Call it on every core before that session
- * acquires records. */
+ * acquires records. node.share_sessions_opening must count the caller from before share_session_open() until the last core. */
 void share_sessions_supersede(struct core *c, struct bytes group, struct bytes member,
                               uint32_t serial);
 /* Replaces `partitions` with an array of `count`, which the caller fills. If out of memory, changes nothing and returns false. */
