@@ -21,6 +21,9 @@ const char *readiness_text(int state)
         return "not ready: partitions on this node have no leader";
     case READINESS_CATCHING_UP:
         return "not ready: replicas on this node are out of sync";
+    case READINESS_DISK_FULL:
+        return "not ready: replicas on this node are offline until its disk has space for crash "
+               "recovery";
     default:
         return "not ready: the node reports a reason that this version of weir does not know";
     }

@@ -20,6 +20,7 @@ enum readiness_state {
     READINESS_FENCED = 5,
     READINESS_NO_LEADERS = 6,
     READINESS_CATCHING_UP = 7,
+    READINESS_DISK_FULL = 8,
 };
 
 /* Returns a one-line description of the state, without a newline. `state` may be any number. */

@@ -29,6 +29,8 @@ bool store_recover_has_orphans(const struct store_recovery *r, const struct stor
 void store_recover_expendable(struct store_recovery *r);
 /* True if a startup on a full disk has deferred this log. Only this store may reopen it. */
 bool store_has_deferred(const struct store *s, const struct plog_key *key);
+/* The number of logs that are still deferred, in all stores of this disk. It can be a few seconds old. */
+size_t store_deferred_on_disk(const struct store *s);
 
 struct store *plog_store(const struct plog *l);
 /* Creates the directory of a new log in the background, so that store_find_log() finds it even if it stays empty. Best effort. */

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "broker/controller/registration.h"
+#include "broker/core/directories.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 #include "broker/metadata/metadata_internal.h"
@@ -72,6 +73,17 @@ static void count_partition(const struct core *zero, const struct image_topic *t
     t->electing += 2 * up > p->replica_count;
 }
 
+/* A single node has no other node to send its clients to, so it stays ready while it can serve any partition. */
+static bool waits_for_space(const struct core *zero, const struct tally *t)
+{
+    int64_t deferred = 0;
+
+    core_for_each_store (zero, s) {
+        deferred += (int64_t)store_deferred_on_disk(s);
+    }
+    return deferred > 0 && (zero->peers != NULL || deferred >= t->led + t->leaderless);
+}
+
 static enum readiness_state state_of_partitions(const struct core *zero)
 {
     bool starting = zero->now_us - zero->readiness.opened_us < READINESS_STARTUP_US;
@@ -83,6 +95,9 @@ static enum readiness_state state_of_partitions(const struct core *zero)
         for (int32_t at = 0; at < topic->partition_count; at++) {
             count_partition(zero, topic, at, &t);
         }
+    }
+    if (waits_for_space(zero, &t)) {
+        return READINESS_DISK_FULL;
     }
     if ((t.leaderless > 0 && t.led == 0) || (starting && t.electing > 0)) {
         return READINESS_NO_LEADERS;

@@ -1,7 +1,8 @@
 /* broker/controller/readiness.h: reports whether this node is ready for clients, and whether a rolling restart may continue.
  *
  * A node is ready when it is registered and not fenced, reaches the controller and a majority of the voters, and has no replica
- * that is out of sync. Partitions without a leader make the node unready only during startup, or if none of its partitions has a
+ * that is out of sync or waits for the disk space to recover from a crash.
+ * Partitions without a leader make the node unready only during startup, or if none of its partitions has a
  * leader. Otherwise one offline partition would remove every node that stores it from a load balancer.
  *
  * Readiness is not liveness. A node that responds at all is alive, and restarting it would not restore a lost quorum.

@@ -44,6 +44,8 @@ struct deferred_job {
     bool reports; /* the job records that this store has no deferred logs left */
     /* result: the old journal files still exist; if job.err is set, they will stay. */
     bool journals_left;
+    size_t settled; /* logs that were opened, failed or deleted since this store's last job began */
+    size_t unopened_on_disk; /* result */
 
     int count;
     struct attempt attempts[JOB_LOGS_MAX];
@@ -127,6 +129,8 @@ void deferred_checkpoint_done(struct plog *l)
 void deferred_begin(struct store *s, const char *why)
 {
     s->deferred.keeps_journals = s->reserve.lent = true;
+    s->deferred.unopened_reported = s->deferred.unopened;
+    s->deferred.unopened_on_disk = s->disk->recovery->unopened;
     journal_pin_set(&s->journal, sync_oldest_needed(s));
     journal_sparing_set(&s->journal, true);
     s->deferred.due_us = env_now_us(s->env) + RETRY_US;
@@ -136,6 +140,11 @@ void deferred_begin(struct store *s, const char *why)
 bool store_has_deferred(const struct store *s, const struct plog_key *key)
 {
     return find(s, key) != NULL;
+}
+
+size_t store_deferred_on_disk(const struct store *s)
+{
+    return s->deferred.unopened_on_disk;
 }
 
 bool plog_is_deferred(const struct plog *l)
@@ -263,7 +272,9 @@ static void deferred_work(struct store_job *j)
         ASSERT(r->stores_waiting > 0);
         open_all(x);
     }
-    ASSERT(r->stores_waiting >= x->reports);
+    ASSERT(r->stores_waiting >= x->reports && r->unopened >= x->settled);
+    r->unopened -= x->settled;
+    x->unopened_on_disk = r->unopened;
     r->stores_waiting -= x->reports;
     if (r->stores_waiting == 0 && r->removal == ERR_NOSPACE) {
         enum err e = recovery_remove_journals(r);
@@ -349,6 +360,7 @@ static void deferred_done(struct store *s, struct store_job *j)
     bool progress = false;
 
     d->busy = false;
+    d->unopened_on_disk = x->unopened_on_disk;
     s->stats.corrupt_ranges += x->scratch.stats.corrupt_ranges;
     s->stats.mended_ranges += x->scratch.stats.mended_ranges;
     for (int i = 0; i < x->count; i++) {
@@ -421,6 +433,8 @@ void deferred_run(struct store *s)
     /* A copy may still read the old files for a log that was deleted meanwhile. */
     x->reports =
         d->unopened == 0 && d->checkpoints_owed == 0 && !s->quarantine_busy && !d->has_reported;
+    x->settled = d->unopened_reported - d->unopened;
+    d->unopened_reported = d->unopened;
     d->has_reported = d->has_reported || x->reports;
     d->busy = true;
     store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);

@@ -13,6 +13,8 @@ struct deferred {
     struct map logs;           /* struct deferred_log, by key */
     struct list queue;         /* logs to open, in the order of the next attempts */
     size_t unopened;           /* number of logs that are not yet opened, failed or deleted */
+    size_t unopened_reported;  /* this store's part of store_recovery.unopened */
+    size_t unopened_on_disk;   /* store_recovery.unopened after this store's last job */
     size_t checkpoints_owed;   /* number of logs with owes_checkpoint */
     uint64_t due_us;           /* when the next job starts; UINT64_MAX: never */
     uint64_t lost_ends_due_us; /* when lost_ends_run() retries; UINT64_MAX: never */

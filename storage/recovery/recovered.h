@@ -88,6 +88,7 @@ struct store_recovery {
     /* True if startup ended with the old journal files still in place (deferred.c). */
     bool is_late;
     uint32_t stores_waiting; /* number of stores that may still need the old journal files */
+    size_t unopened;         /* sum of deferred.unopened, as the stores last reported it */
     /* Result of removing the old journal files: ERR_NOSPACE if that is still to be done, ERR_IO if it failed for good. */
     enum err removal;
 

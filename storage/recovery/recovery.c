@@ -523,6 +523,7 @@ static void defer(struct store_recovery *r, const char *why)
         CONTAINER_OF(link, struct recovered_log, link)->log = NULL;
     }
     r->is_late = true;
+    r->unopened = deferred_count(r);
     r->removal = ERR_NOSPACE;
     r->stores_waiting = (uint32_t)r->store_count;
     r->stores[0]->disk->recovery = r;

@@ -5,6 +5,7 @@
  */
 #include "tests/sim/cluster_stage.h"
 
+#include "broker/controller/readiness.h"
 #include "broker/core/node.h"
 #include "broker/partition/partition.h"
 #include "broker/replica/raft_group_internal.h"
@@ -241,6 +242,58 @@ SCENARIO(replicas_without_room_at_startup_stay_offline_and_come_back, SIM_FEW_SE
         sim_disk_free_files_set(sim_node_disk(s.brokers[i].machine), UINT64_MAX);
     }
     SCENARIO_CHECK(cluster_stage_wait(&s, none_is_deferred, WAIT_US), "replicas stay offline");
+    cluster_stage_check(&s);
+    cluster_stage_teardown(&s);
+}
+
+static enum readiness_state readiness_of_broker(const struct cluster_stage *s, int broker)
+{
+    struct core *zero = node_core(s->brokers[broker].node, 0);
+
+    (void)core_act_as(zero);
+    const enum readiness_state state = readiness_of(zero);
+
+    (void)core_act_as(NULL);
+    return state;
+}
+
+static bool all_are_ready(void *stage)
+{
+    const struct cluster_stage *s = stage;
+
+    for (int i = 0; i < s->count; i++) {
+        if (readiness_of_broker(s, i) != READINESS_READY) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The partition has no leader that could report the replicas as out of sync. */
+SCENARIO(a_broker_with_a_replica_that_waits_for_space_is_not_ready, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    sim_run_for(run->sim, BETWEEN_US_MAX);
+    for (int i = 0; i < s.count; i++) {
+        sim_disk_fault_add(sim_node_disk(s.brokers[i].machine),
+                           &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                    .path_part = "-1/checkpoint",
+                                                    .nth = 1,
+                                                    .for_ever = true,
+                                                    .err = ERR_NOSPACE});
+    }
+    cluster_stage_blackout(&s);
+    sim_run_for(run->sim, (uint64_t)READINESS_STARTUP_US + SETTLE_US);
+    for (int i = 0; i < s.count; i++) {
+        SCENARIO_CHECK(deferred_replicas(&s, i) == 0 ||
+                           readiness_of_broker(&s, i) != READINESS_READY,
+                       "broker %d is ready although a replica is offline", i);
+    }
+    free_disks(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, all_are_ready, WAIT_US), "a broker stays unready");
     cluster_stage_check(&s);
     cluster_stage_teardown(&s);
 }
