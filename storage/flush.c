@@ -55,6 +55,8 @@ static enum err take(const struct plog *l, struct checkpoint *c, struct buf *raf
     c->next_offset = l->end.offset;
     c->delta = l->end.delta;
     c->needs_rescan = rescan_is_needed(l);
+    c->doubt_from = l->rescan.doubt_from;
+    c->doubt_end = l->rescan.doubt_end;
     c->epochs = l->epochs;
     c->epoch_count = l->epoch_count;
     if (last != NULL) {

@@ -137,6 +137,15 @@ bool plog_aborted_start(struct plog *l, struct aborted_lookup *k)
         k->err = ERR_LIMIT;
         return true;
     }
+    if (k->count_max > 0 && k->from < l->rescan.doubt_from) {
+        k->end = MIN(k->end, l->rescan.doubt_from);
+    }
+    if (MAX(k->from, l->rescan.doubt_from) < MIN(k->end, l->rescan.doubt_end)) {
+        k->err = fail(ERR_CORRUPT,
+                      "corruption hides the outcome of a transaction; continue at offset %" PRId64,
+                      l->rescan.doubt_end);
+        return true;
+    }
     if (k->count_max > 0) {
         k->end = transactions_read_end(t, k->from, MIN(k->end, step), k->count_max);
     }

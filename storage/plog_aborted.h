@@ -13,7 +13,8 @@ struct aborted_lookup {
     struct buf *out;  /* must be empty */
     void (*done)(struct aborted_lookup *k); /* may be NULL */
 
-    /* ERR_IO if a file cannot be read, ERR_LIMIT if the log has changed or awaits a rescan or if `out` is full, or ERR_NOMEM. */
+    /* ERR_IO if a file cannot be read, ERR_LIMIT if the log has changed or awaits a rescan or if `out` is full, or ERR_NOMEM.
+     * ERR_CORRUPT if corruption hides a transaction's outcome (storage/recovery/rescan.h). */
     enum err err;
     struct aborted_task *task; /* not NULL while files are being read */
 };

@@ -7,7 +7,8 @@
  * RESTART  The offset of the corrupt segment is saved with the term and vote (raft_group_out.c). After a restart that segment
  *          counts as corrupt until it has been verified.
  * STATE    A leader whose startup has skipped a corrupt range makes idempotent producers and read_committed consumers wait for the
- *          repair (storage/recovery/rescan.h). It gives up after AWAITED_TICKS, or at once if it is the only member.
+ *          repair (storage/recovery/rescan.h). It gives up after AWAITED_TICKS in which all replicas were up, or at once if it is
+ *          the only one. A replica that is down may have the range, and its repair would turn an accepted retry into a duplicate.
  * FAILURE  Without memory for the state below, elections ignore the corruption.
  */
 #include "broker/replica/raft_group_corruption.h"
@@ -98,6 +99,12 @@ static void notify_members(const struct raft_group *g, enum raft_notice_kind kin
     }
 }
 
+static bool is_down(const struct raft_group *g, uint64_t replica_id)
+{
+    return replica_id != 0 && replica_id != g->config.replica_id &&
+           !peers_is_alive(g->core, replica_node(replica_id));
+}
+
 static void limit_wait_for_repair(struct raft_group_corruption *c)
 {
     struct raft_group *g = c->group;
@@ -108,8 +115,19 @@ static void limit_wait_for_repair(struct raft_group_corruption *c)
         return;
     }
     raft_group_members(g, &members, &settled);
-    c->awaited_ticks =
-        members.count == 1 ? AWAITED_TICKS : MIN(c->awaited_ticks + 1, (int)AWAITED_TICKS);
+    /* One of two replicas is no member while it is down. */
+    bool lacks_replica = is_down(g, g->assignment.preferred) || is_down(g, g->assignment.successor);
+
+    for (uint32_t i = 0; i < members.count; i++) {
+        lacks_replica |= is_down(g, members.members[i].replica_id);
+    }
+    if (lacks_replica) {
+        c->awaited_ticks = 0;
+        return;
+    }
+    c->awaited_ticks = members.count == 1 && g->assignment.successor == 0
+                           ? AWAITED_TICKS
+                           : MIN(c->awaited_ticks + 1, (int)AWAITED_TICKS);
     if (c->awaited_ticks == AWAITED_TICKS && plog_stop_awaiting_repair(g->log)) {
         log_warn(
             "no replica has repaired a corrupt range; continuing without its producers and "

@@ -9,6 +9,7 @@
 #include "broker/tiering/tiered_log.h"
 #include "storage/plog_producers.h"
 #include "storage/producers/spill.h"
+#include "storage/recovery/rescan.h"
 
 enum {
     EXPORT_WAIT_US = 20 * US_PER_MS,
@@ -38,12 +39,13 @@ uint64_t remote_publish_due_us(const struct tiered_log *t)
     return s->published_us == 0 ? 0 : tiered_until_us(t, s->published_us + INTERVAL_US);
 }
 
-/* Returns ERR_AGAIN while spilled producers are being read. */
+/* Returns ERR_AGAIN while spilled producers are being read, or the log awaits a rescan. */
 static enum err encode_producers(const struct partition *p, int64_t end, struct buf *out)
 {
     struct producers *all = NULL;
     struct buf snapshot;
 
+    TRY(rescan_is_awaited(p->log) ? ERR_AGAIN : OK);
     if (producers_file_count(plog_producers(p->log)) == 0) {
         return remote_manifest_encode_producers(plog_producers(p->log), end, out);
     }

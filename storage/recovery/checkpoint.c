@@ -12,6 +12,7 @@
  *          |  8 |     2 | version: 2 with a Raft state, else 1                               |
  *          | 10 |     2 | flags: 1 the times are wall-clock times; zero before format 4      |
  *          |    |       | 2 the log needs a rescan, which older builds ignore                |
+ *          |    |       | 4 the file ends with a doubt; older builds then scan the whole log |
  *          | 12 |     4 | segments                                                           |
  *          | 16 |     4 | epochs                                                             |
  *          | 20 |     4 | samples                                                            |
@@ -25,7 +26,8 @@
  *          |  … |    24 | each sample: offset, position, largest timestamp before            |
  *          |  … |     4 | version 2: bytes of the Raft state                                 |
  *          |  … |     … | version 2: the Raft state (raft_state.c)                           |
- *          |  … |     … | producers: their own snapshot, up to the end                       |
+ *          |  … |     … | producers: their own snapshot, up to the doubt or the end          |
+ *          |  … |    16 | flag 4: first offset of unknown outcome, and the end (rescan.h)    |
  *
  *          Valid if and only if magic, version and CRC fit, the counts fit the length, and segments, epochs
  *          and samples rise.
@@ -42,7 +44,9 @@ enum {
     EPOCH_BYTES = 12,
     SAMPLE_BYTES = 24,
     FLAG_WALL_CLOCK = 1,
-    FLAG_RESCAN = 2
+    FLAG_RESCAN = 2,
+    FLAG_DOUBT = 4,
+    DOUBT_BYTES = 16,
 };
 
 static const uint8_t magic[4] = {'W', 'C', 'K', 'P'};
@@ -62,7 +66,8 @@ static void put_head(struct wire_writer *w, const struct checkpoint *c)
     wire_put_bytes(w, (struct bytes){magic, sizeof(magic)});
     wire_put_u32(w, 0);
     wire_put_u16(w, c->raft.len > 0 ? VERSION_RAFT : VERSION);
-    wire_put_u16(w, FLAG_WALL_CLOCK | (c->needs_rescan ? FLAG_RESCAN : 0));
+    wire_put_u16(w, FLAG_WALL_CLOCK | (c->needs_rescan ? FLAG_RESCAN : 0) |
+                        (c->doubt_end > 0 ? FLAG_DOUBT : 0));
     wire_put_u32(w, c->segment_count);
     wire_put_u32(w, c->epoch_count);
     wire_put_u32(w, c->sample_count);
@@ -76,7 +81,8 @@ enum err checkpoint_write(const struct checkpoint *c, struct buf *out)
 {
     size_t len = HEADER_BYTES + (size_t)c->segment_count * SEGMENT_BYTES +
                  (size_t)c->epoch_count * EPOCH_BYTES + (size_t)c->sample_count * SAMPLE_BYTES +
-                 (c->raft.len > 0 ? sizeof(uint32_t) + c->raft.len : 0) + c->producers.len;
+                 (c->raft.len > 0 ? sizeof(uint32_t) + c->raft.len : 0) + c->producers.len +
+                 (c->doubt_end > 0 ? DOUBT_BYTES : 0);
 
     TRY(buf_reserve(out, len));
     uint8_t *at = out->at + out->len;
@@ -106,6 +112,10 @@ enum err checkpoint_write(const struct checkpoint *c, struct buf *out)
         wire_put_bytes(&w, c->raft);
     }
     wire_put_bytes(&w, c->producers);
+    if (c->doubt_end > 0) {
+        put_i64(&w, c->doubt_from);
+        put_i64(&w, c->doubt_end);
+    }
     ASSERT(w.at == w.end);
     wire_store_u32(at + CRC_AT, crc32c(0, (struct bytes){at + CRC_FROM, len - CRC_FROM}));
     out->len += len;
@@ -211,7 +221,11 @@ enum err checkpoint_read(struct bytes file, struct checkpoint *out)
     if (e == OK) {
         get_arrays(&r, &c);
         c.raft = version == VERSION_RAFT ? wire_bytes(&r, wire_u32(&r)) : BYTES_NULL;
-        c.producers = wire_bytes(&r, wire_left(&r));
+        const size_t doubt_bytes = (flags & FLAG_DOUBT) != 0 ? DOUBT_BYTES : 0;
+
+        c.producers = wire_bytes(&r, wire_left(&r) - MIN(wire_left(&r), doubt_bytes));
+        c.doubt_from = doubt_bytes > 0 ? get_i64(&r) : 0;
+        c.doubt_end = doubt_bytes > 0 ? get_i64(&r) : 0;
         e = r.err == OK && (version == VERSION) == (c.raft.len == 0) && rises(&c)
                 ? OK
                 : fail(ERR_CORRUPT, "checkpoint entries are out of order");

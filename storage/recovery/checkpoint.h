@@ -26,7 +26,8 @@ struct epoch_run {
 struct checkpoint {
     /* Only read: the segments' times are an age counter (base/expiry_clock.h), or in format 1 are not to be used. */
     bool has_ages;
-    bool needs_rescan; /* the state lacks a range that startup has skipped (rescan.h) */
+    bool needs_rescan;             /* the state lacks a range that startup has skipped (rescan.h) */
+    int64_t doubt_from, doubt_end; /* see struct log_rescan */
     int64_t start_offset, next_offset;
     int64_t delta; /* internal batches of the log's user before next_offset */
     /* Oldest first; the last one ends, for this checkpoint, at its `bytes`: there a scan goes on. */

@@ -113,6 +113,7 @@ static void skip_to(struct opening *o, struct segment *g, uint64_t position, int
     opening_mark_corrupt(o, g);
     if (offset > l->end.offset) {
         rescan_add_range(l, l->end.offset, offset);
+        rescan_doubt_transactions(l, offset);
     }
     l->end.at += position - g->summary.bytes;
     l->end.offset = offset;
@@ -240,6 +241,9 @@ static enum err take_corrupt(struct opening *o, struct segment *g, int file, uin
         if (is_usable && !is_exact) {
             distrust(o->log->producers, &b.header);
             rescan_add_range(o->log, h->base_offset, batch_next_offset(h));
+            if (len <= CORRECTED_BYTES_MAX) { /* it may be a marker with damaged attributes */
+                rescan_doubt_transactions(o->log, batch_next_offset(h));
+            }
         }
         e = is_usable ? opening_take(o, g, &b) : ERR_CORRUPT;
     }

@@ -402,6 +402,8 @@ static enum err take_checkpoint(struct opening *o)
     l->checkpoint_at = l->end.at;
     if (c->needs_rescan) {
         rescan_add_range(l, 0, c->next_offset);
+        l->rescan.doubt_from = c->doubt_from;
+        l->rescan.doubt_end = c->doubt_end;
     }
     return OK;
 }

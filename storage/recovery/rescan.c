@@ -44,6 +44,26 @@ void rescan_add_range(struct plog *l, int64_t from, int64_t end)
     }
 }
 
+void rescan_doubt_transactions(struct plog *l, int64_t end)
+{
+    const struct transactions *t = producers_transactions(l->producers);
+    const int64_t oldest = transactions_oldest(t);
+    struct log_rescan *r = &l->rescan;
+
+    if (oldest < 0 || !rescan_is_needed(l)) {
+        return;
+    }
+    const int64_t from = transactions_begun_at(t, oldest);
+
+    r->doubt_from = r->doubt_end == 0 ? from : MIN(r->doubt_from, from);
+    r->doubt_end = MAX(r->doubt_end, end);
+    log_warn(
+        "a corrupt range may hide a transaction marker; these offsets cannot be read with "
+        "read_committed until it is repaired",
+        "topic=%s partition=%" PRId32 " from=%" PRId64 " end=%" PRId64, l->topic, l->key.partition,
+        r->doubt_from, r->doubt_end);
+}
+
 bool rescan_is_needed(const struct plog *l)
 {
     return l->rescan.end > 0;
@@ -69,7 +89,7 @@ bool rescan_is_awaited(const struct plog *l)
 
 bool rescan_holds_compaction(const struct plog *l)
 {
-    return rescan_is_awaited(l) || l->rescan.work != NULL;
+    return rescan_is_awaited(l) || l->rescan.work != NULL || l->rescan.doubt_end > l->start;
 }
 
 static void stop(struct plog *l)

@@ -6,6 +6,8 @@
  *          needed, and it counts as corrupt in elections (plog_corrupt_offset()).
  * WAITING  Meanwhile a replicated log is not compacted, and lookups of its producers and aborted transactions must be retried. An
  *          unreplicated log uses what it knows, and so does a replicated one after plog_stop_awaiting_repair().
+ * DOUBT    A transaction that is open at the start of the range may have its marker there, so its outcome is unknown. Until the rescan,
+ *          lookups from its first record to the end of the range fail with ERR_CORRUPT, and the log is not compacted.
  *
  * All functions run on the store's core, except while the log is being opened.
  */
@@ -13,6 +15,8 @@
 
 #include "storage/plog.h"
 
+/* True if the log's producers and transactions must not be used now. */
+bool rescan_is_awaited(const struct plog *l);
 /* True if the log needs a rescan, and cannot read its files for it. */
 bool plog_awaits_repair(const struct plog *l);
 /* Lets a log that awaits a repair answer from its incomplete state. The rescan still follows a later repair. Returns false if it
@@ -23,6 +27,8 @@ bool plog_stop_awaiting_repair(struct plog *l);
 
 struct log_rescan {
     int64_t from, end; /* offsets that include all skipped ranges; end 0: no rescan is needed */
+    int64_t doubt_from,
+        doubt_end;     /* include all records of unknown outcome; end 0: there are none */
     bool is_reading;   /* the rescan is making progress */
     bool has_given_up; /* plog_stop_awaiting_repair() */
     int32_t failures;  /* failed reads */
@@ -32,9 +38,9 @@ struct log_rescan {
 
 /* Records that the state of these offsets is unknown. */
 void rescan_add_range(struct plog *l, int64_t from, int64_t end);
+/* Call during the startup scan, before it skips a range that ends at the offset `end` and may have a transaction marker. */
+void rescan_doubt_transactions(struct plog *l, int64_t end);
 bool rescan_is_needed(const struct plog *l);
-/* True if the log's producers and transactions must not be used now. */
-bool rescan_is_awaited(const struct plog *l);
 /* True if compaction must wait, because it depends on the aborted transactions. */
 bool rescan_holds_compaction(const struct plog *l);
 /* Starts or continues a needed rescan. Returns in how many microseconds to call it again, or UINT64_MAX for never. */

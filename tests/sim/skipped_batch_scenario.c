@@ -169,6 +169,20 @@ static void check_unrepaired(struct storage_host *h, const struct damage *d, int
     append(h, -1, 0);
 }
 
+/* If the damage may hide a marker, its transaction's records must not be read as committed. Later ones may. */
+static void check_doubt(struct storage_host *h, const struct damage *d)
+{
+    struct plog *l = h->logs[LOG].log;
+    struct buf aborted;
+
+    buf_init(&aborted, sizeof(struct aborted_transaction));
+    SCENARIO_CHECK(plog_aborted_poll(l, 0, RECORDS, &aborted) == (d->is_marker ? ERR_CORRUPT : OK),
+                   "with damage at byte %zu, the first batch gets a wrong outcome", d->at);
+    SCENARIO_CHECK(plog_aborted_poll(l, 2 * RECORDS, plog_end(l), &aborted) == OK,
+                   "with damage at byte %zu, later records are refused", d->at);
+    buf_deinit(&aborted);
+}
+
 static void check_restored(uint64_t seed, struct damage *d, bool restarts)
 {
     struct sim *sim = sim_new(seed, NULL);
@@ -178,6 +192,9 @@ static void check_restored(uint64_t seed, struct damage *d, bool restarts)
 
     if (restarts) { /* with a checkpoint that lacks the batch */
         check_unrepaired(h, d, header.producer_id, header.producer_epoch);
+        check_doubt(h, d);
+        ASSERT(storage_stop(h) == OK && storage_start(h, 1) == OK);
+        check_doubt(h, d);
         ASSERT(storage_stop(h) == OK);
     }
     flip(h, d);

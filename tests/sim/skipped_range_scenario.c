@@ -29,8 +29,9 @@ enum damage { MAGIC, PRODUCER_ID, ABORT_MARKER, DAMAGES };
 struct skipping {
     struct cluster_stage stage;
     struct script_client *client;
-    bool
-        is_same_place; /* all replicas are damaged in the first segment; otherwise replica n is in segment n */
+    /* All replicas are damaged in the first segment; otherwise replica n is in segment n. */
+    bool is_same_place;
+    bool stops_intact; /* the last broker is left off */
     /* One for each segment. */
     struct script_producer producers[REPLICAS];
     int64_t offsets[REPLICAS];
@@ -155,6 +156,9 @@ static void begin(struct skipping *k, struct scenario_run *run, int damaged)
     script_sleep(k->client, SETTLE_US);
     cluster_stage_blackout(&k->stage); /* empties the journals */
     script_sleep(k->client, SETTLE_US);
+    if (k->stops_intact) {
+        takeover_power_off(&k->stage, REPLICAS - 1);
+    }
     for (int i = 0; i < damaged; i++) {
         takeover_power_off(&k->stage, i);
         damage(k, i, (enum damage)(run->seed % DAMAGES));
@@ -186,5 +190,34 @@ SCENARIO(a_skipped_range_that_no_replica_has_stops_producers_only_briefly, SIM_F
     script_sleep(k.client, GIVEN_UP_US);
     SCENARIO_CHECK(produce(&k, &k.producers[1]).offset == k.offsets[1],
                    "a retry outside the damage is stored twice");
+    int count = 0;
+    int64_t stable;
+    struct script_reader r = {
+        .topic = TOPIC, .next = k.offsets[0] + 1, .take = count_visible, .context = &count};
+
+    if (run->seed % DAMAGES == ABORT_MARKER) {
+        SCENARIO_CHECK(script_try_fetch_committed(k.client, script_leader(k.client, TOPIC, 0), &r,
+                                                  &stable) == KAFKA_STORAGE_ERROR,
+                       "a transaction without a marker gets an outcome");
+    }
+    r.next = k.offsets[1];
+    script_read_committed(k.client, &r);
+    SCENARIO_CHECK(count == 2 * (REPLICAS - 1) + 1, "%d records are visible", count);
+    script_client_end(k.client);
+}
+
+/* The replica that is down has the batch. After its repair, a retry that was accepted meanwhile would be a duplicate. */
+SCENARIO(a_skipped_range_stops_producers_while_a_replica_is_down, SIM_FEW_SEEDS)
+{
+    const struct batch_builder_record record = {.value = BYTES("visible")};
+    struct skipping k = {.is_same_place = true, .stops_intact = true};
+
+    begin(&k, run, REPLICAS - 1);
+    script_sleep(k.client, 2 * GIVEN_UP_US);
+    SCENARIO_CHECK(script_try_produce_as(k.client, &k.producers[0], &record, 1).error != KAFKA_NONE,
+                   "a retry is accepted without the producer's state");
+    (void)sim_node_restart(k.stage.brokers[REPLICAS - 1].machine);
+    (void)cluster_stage_up(&k.stage, REPLICAS - 1);
+    check_leader(&k);
     script_client_end(k.client);
 }
