@@ -82,11 +82,12 @@ struct node {
     bool has_moved;               /* at startup, the metadata had another address for this node */
     struct peer_history *history; /* broker/peers/peer_history.h; NULL without a data directory */
     /* Core 0 sets these three (broker/cluster/history_keeper.h). */
-    _Atomic uint32_t history_step;      /* the last saved step of this run */
-    _Atomic bool is_cut_off;            /* it is giving up, and talks to no other node */
-    _Atomic bool is_restoring;          /* restored or forked, and has not fully rejoined */
-    _Atomic size_t peer_granted_bytes;  /* broker/peers/peer_capacity.c */
-    _Atomic size_t fetch_session_count; /* broker/partition/fetch_session.c */
+    _Atomic uint32_t history_step;         /* the last saved step of this run */
+    _Atomic bool is_cut_off;               /* it is giving up, and talks to no other node */
+    _Atomic bool has_unconfirmed_location; /* broker/restore/directory_location.h */
+    _Atomic bool is_restoring;             /* restored or forked, and has not fully rejoined */
+    _Atomic size_t peer_granted_bytes;     /* broker/peers/peer_capacity.c */
+    _Atomic size_t fetch_session_count;    /* broker/partition/fetch_session.c */
     /* See broker/coordinators/share/share_session.h. The second counts requests that are opening a session. */
     _Atomic uint32_t share_session_serial, share_sessions_opening;
     _Atomic size_t telemetry_points_bytes; /* broker/telemetry/telemetry_core.c */

@@ -8,6 +8,7 @@
 #include "broker/backup/backup.h"
 #include "broker/backup/layout.h"
 #include "broker/image/backup_restore.h"
+#include "broker/objects/object_store.h"
 #include "broker/security/audit_change.h"
 #include "broker/tiering/store_access.h"
 
@@ -66,6 +67,11 @@ static const char *alter(const struct backup_change *b, const struct image *imag
     if (r->state == BACKUP_ERASING && !erases && !bytes_equal(action, BYTES("disable"))) {
         return "The backup is being erased. Try again when 'weir backup status' shows that it is "
                "off.";
+    }
+    if (!r->is_copy && !bytes_equal(action, BYTES("disable")) &&
+        object_store_exists(b->change.from->node) &&
+        store_access(b->change.from) == STORE_MOVED_COPY) {
+        return store_access_failure(STORE_MOVED_COPY);
     }
     if (bytes_equal(action, BYTES("enable"))) {
         return enable(b->change.from, b->in->keep_ms, r);

@@ -9,7 +9,7 @@
 #include "broker/restore/directory_location.h"
 #include "broker/tiering/tiering.h"
 
-enum { WATCH_SLACK_US = 1000 * 1000 };
+enum { WATCH_SLACK_US = 1000 * 1000, MISSED_HALF_INTERVALS = 6 };
 
 bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process)
 {
@@ -73,41 +73,66 @@ bool claim_is_stranger(const struct store_claim *claim)
     const struct core *c = claim->store.task.core;
 
     return directory_location(c) >= LOCATION_MOVED ||
+           (directory_location(c) == LOCATION_NEW && claim->read.processes.len <= 0) ||
            (claim->read.processes.len > 0 && !lists_earlier_run(&claim->read, c->node->history));
+}
+
+/* Returns true if the cluster went on writing heartbeats after this directory's last one, as it does after a volume snapshot. */
+static bool has_missed_heartbeats(const struct store_claim *claim)
+{
+    const int64_t tolerated_ms =
+        (int64_t)(claim_watch_us(claim, MISSED_HALF_INTERVALS) / US_PER_MS);
+
+    return claim->read.written_ms > tolerated_ms &&
+           claim->read.written_ms - tolerated_ms > directory_heartbeat_ms(claim->store.task.core);
 }
 
 enum claim_evidence claim_own_evidence(const struct store_claim *claim)
 {
-    const enum location_state location = directory_location(claim->store.task.core);
+    const bool has_ids = claim->read.processes.len > 0;
+    const bool is_listed = has_ids && !claim_is_stranger(claim);
 
-    if (location == LOCATION_MOVED_COPY) {
+    switch (directory_location(claim->store.task.core)) {
+    case LOCATION_SAME:
+        return is_listed || !has_ids ? EVIDENCE_ORIGINAL : EVIDENCE_HAD_ACCESS;
+    case LOCATION_UNKNOWN: /* without ids, an upgraded node cannot show more */
+        return is_listed ? EVIDENCE_ORIGINAL : has_ids ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
+    case LOCATION_NEW:
+        return is_listed ? EVIDENCE_HAD_ACCESS : EVIDENCE_NONE;
+    case LOCATION_MOVED:
+        return has_missed_heartbeats(claim) ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
+    case LOCATION_MOVED_COPY:
+    case LOCATION_MARKED_COPY:
         return EVIDENCE_COPY;
     }
-    if (location == LOCATION_NONE && claim->read.processes.len <= 0) {
-        return EVIDENCE_NONE;
-    }
-    if (!claim_is_stranger(claim)) {
-        return EVIDENCE_ORIGINAL;
-    }
-    return location == LOCATION_NONE ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
+    UNREACHABLE();
 }
 
-/* A node that was moved within a running cluster finds a broker with access during the short watch. The pause begins before the long
- * watch of any other node ends. A heartbeat without ids cannot tell a new directory from one of an older release. */
+/* The strongest answer stays, also while its broker is down or restarts. Only that broker can lower it, once it has been confirmed. */
+void claim_note_peer(struct store_claim *claim, int32_t broker, int8_t sent)
+{
+    struct claim_watch *w = &claim->watch;
+    /* An older release sends none, and its directory is not new if its cluster has used the store. */
+    const enum claim_evidence evidence =
+        sent < 0 || sent > EVIDENCE_ORIGINAL ? EVIDENCE_HAD_ACCESS : (enum claim_evidence)sent;
+
+    if (evidence > w->peer_evidence || (broker == w->witness && evidence == EVIDENCE_HAD_ACCESS)) {
+        w->peer_evidence = evidence;
+        w->witness = broker;
+    }
+}
+
+/* A node that was moved within a running cluster finds a broker with access during the short watch. The pause begins before any other
+ * node could take over. */
 bool claim_is_moved_copy(const struct store_claim *claim)
 {
     const struct claim_watch *w = &claim->watch;
-    const bool is_paused = store_access(claim->store.task.core) == STORE_MOVED_COPY;
     const enum claim_evidence evidence = MAX(claim->evidence, w->peer_evidence);
 
-    if (w->has_granted_peer) {
-        return false;
-    }
-    if (evidence == EVIDENCE_COPY) {
-        return is_paused || claim_has_watched(claim, WATCH_HALF_INTERVALS);
-    }
-    return evidence == EVIDENCE_NONE && claim->read.processes.len > 0 &&
-           (is_paused || claim_has_watched(claim, OLD_WATCH_HALF_INTERVALS));
+    return !w->has_granted_peer && (evidence == EVIDENCE_COPY || evidence == EVIDENCE_NONE) &&
+           (store_access(claim->store.task.core) == STORE_MOVED_COPY ||
+            claim_has_watched(claim, evidence == EVIDENCE_COPY ? WATCH_HALF_INTERVALS
+                                                               : OLD_WATCH_HALF_INTERVALS));
 }
 
 bool claim_has_watched(const struct store_claim *claim, int half_intervals)

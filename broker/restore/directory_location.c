@@ -1,4 +1,5 @@
-/* broker/restore/directory_location.c: the file has one line: the location's CRC-32C in hexadecimal, followed by " copy" for a copy.
+/* broker/restore/directory_location.c: the file has one line: the location's CRC-32C in hexadecimal, the heartbeat's timestamp, and
+ * the state if the checksum does not tell it.
  *
  * The first startup removes the signs of a copy (broker/cluster/copy_detection.h), so the file keeps that finding.
  */
@@ -10,18 +11,22 @@
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
+#include "broker/image/image.h"
+#include "broker/image/internal_topics.h"
 #include "broker/objects/object_store.h"
 #include "broker/peers/peer_history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { HEXADECIMAL = 16, TEXT_BYTES = 16 };
+enum { DECIMAL = 10, HEXADECIMAL = 16, TEXT_BYTES = 48 };
 
 struct directory_location {
     struct core *core;
     uint32_t here, saved; /* checksums of the two locations */
+    int64_t heartbeat_ms;
     enum location_state state;
+    bool awaits_store;     /* a new directory gets its file when the cluster uses a store */
     struct env_lane *lane; /* NULL until needed */
     struct core_job job;
     char text[TEXT_BYTES]; /* lent to the job */
@@ -29,7 +34,11 @@ struct directory_location {
     bool is_dirty, is_saving;
 };
 
-static const char file_name[] = "location", copy_suffix[] = " copy\n";
+static const char file_name[] = "location";
+static const char *const suffixes[] = {[LOCATION_UNKNOWN] = " unknown",
+                                       [LOCATION_NEW] = " new",
+                                       [LOCATION_MOVED_COPY] = " copy",
+                                       [LOCATION_MARKED_COPY] = " marked"};
 
 static uint32_t present_location(const struct core *c)
 {
@@ -51,8 +60,10 @@ static uint32_t present_location(const struct core *c)
 
 static void prepare_text(struct directory_location *l)
 {
-    (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 "%s", l->saved,
-                   l->state == LOCATION_MOVED_COPY ? copy_suffix : "\n");
+    const char *suffix = suffixes[l->state];
+
+    (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 " %" PRId64 "%s\n", l->saved,
+                   l->heartbeat_ms, suffix == NULL ? "" : suffix);
     l->is_dirty = false;
 }
 
@@ -60,7 +71,7 @@ static void save(struct env_job *job)
 {
     struct directory_location *l = CONTAINER_OF(job, struct directory_location, job.job);
     const struct node *n = l->core->node;
-    const enum err e = small_file_write(n->env, n->data_dir, file_name, bytes_of(l->text));
+    const enum err e = small_file_update(n->env, n->data_dir, file_name, bytes_of(l->text));
 
     if (e != OK && e != l->result) {
         log_warn("cannot save the location file, retrying", "error=%s: %s", err_name(e),
@@ -80,20 +91,39 @@ static void saved(struct core *c, struct core_job *job)
 
 static void note(struct directory_location *l, enum location_finding finding)
 {
-    if (l->state != LOCATION_SAME && finding == LOCATION_IS_DECIDED) {
+    const enum location_state old = l->state;
+
+    if (finding == LOCATION_IS_DECIDED) {
         l->saved = l->here;
         l->state = LOCATION_SAME;
-        l->is_dirty = true;
-    } else if (l->state == LOCATION_MOVED && finding == LOCATION_IS_COPY) {
+    } else if (finding == LOCATION_IS_MARKED && old != LOCATION_SAME) {
+        l->state = LOCATION_MARKED_COPY;
+    } else if (finding == LOCATION_IS_COPY && old == LOCATION_MOVED) {
         l->state = LOCATION_MOVED_COPY;
-        l->is_dirty = true;
+    }
+    l->is_dirty |= l->state != old;
+    l->core->node->has_unconfirmed_location = l->state != LOCATION_SAME;
+}
+
+/* A damaged file counts as another location. */
+static void parse(struct directory_location *l, const char *text)
+{
+    char *rest;
+
+    l->saved = (uint32_t)strtoul(text, &rest, HEXADECIMAL);
+    l->heartbeat_ms = strtoll(rest, &rest, DECIMAL);
+    l->state = l->saved == l->here ? LOCATION_SAME : LOCATION_MOVED;
+    for (size_t i = 0; l->saved != l->here && i < COUNT_OF(suffixes); i++) {
+        if (suffixes[i] != NULL && bytes_starts_with(bytes_of(rest), bytes_of(suffixes[i]))) {
+            l->state = (enum location_state)i;
+        }
     }
 }
 
 enum err directory_location_open(struct core *c)
 {
     const struct node *n = c->node;
-    char text[TEXT_BYTES] = "", *rest;
+    char text[TEXT_BYTES] = "";
     size_t len;
 
     if (c->index != 0) {
@@ -101,9 +131,10 @@ enum err directory_location_open(struct core *c)
     }
     const enum err e =
         small_file_read(c->env, n->data_dir, file_name, text, sizeof(text) - 1, &len);
+    const bool is_new = e == ERR_NOT_FOUND && n->options.clustered && image_version(c->image) <= 0;
 
-    /* An existing file is kept up to date without a store too, because a copy may get its store at a later startup. */
-    if (e != OK && !object_store_exists(n)) {
+    /* The file is kept up to date without a store too, because a copy may get its store at a later startup. */
+    if (e != OK && !is_new && !object_store_exists(n)) {
         return OK;
     }
     struct directory_location *l = c->location = mem_zalloc(1, sizeof(*l));
@@ -113,17 +144,17 @@ enum err directory_location_open(struct core *c)
     }
     l->core = c;
     l->here = present_location(c);
-    /* A damaged or unreadable file counts as another location. */
-    l->saved = (uint32_t)strtoul(text, &rest, HEXADECIMAL);
-    l->state = e == ERR_NOT_FOUND               ? LOCATION_NONE
-               : e == OK && l->saved == l->here ? LOCATION_SAME
-               : strcmp(rest, copy_suffix) == 0 ? LOCATION_MOVED_COPY
-                                                : LOCATION_MOVED;
+    parse(l, text);
+    if (e == ERR_NOT_FOUND) {
+        l->state = is_new ? LOCATION_NEW : LOCATION_UNKNOWN;
+        l->awaits_store = is_new;
+    }
+    note(l, LOCATION_UNDECIDED);
     if (n->is_restoring) {
         note(l, LOCATION_IS_DECIDED);
     } else if (n->history != NULL && n->history->is_on_copy) {
-        /* A backup from an older release has no file, and may have been put back in place. */
-        note(l, l->state == LOCATION_NONE ? LOCATION_IS_DECIDED : LOCATION_IS_COPY);
+        /* A backup from an older release may have been put back in place. */
+        note(l, l->state == LOCATION_UNKNOWN ? LOCATION_IS_DECIDED : LOCATION_IS_COPY);
     }
     if (l->is_dirty) {
         prepare_text(l);
@@ -133,9 +164,35 @@ enum err directory_location_open(struct core *c)
     return OK;
 }
 
+void directory_location_image_changed(struct core *c, const struct image *old)
+{
+    struct directory_location *l = c->location;
+
+    (void)old;
+    if (l != NULL && l->awaits_store && c->image != NULL &&
+        image_topic_by_name(c->image, REMOTE_STATE_TOPIC) != NULL) {
+        l->awaits_store = false;
+        l->is_dirty = true;
+        directory_location_update(c, LOCATION_UNDECIDED);
+    }
+}
+
 enum location_state directory_location(const struct core *c)
 {
     return c->location->state;
+}
+
+int64_t directory_heartbeat_ms(const struct core *c)
+{
+    return c->location->heartbeat_ms;
+}
+
+void directory_note_heartbeat(struct core *c, int64_t written_ms)
+{
+    struct directory_location *l = c->location;
+
+    l->is_dirty |= l->heartbeat_ms != written_ms;
+    l->heartbeat_ms = written_ms;
 }
 
 void directory_location_update(struct core *c, enum location_finding finding)

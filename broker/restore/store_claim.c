@@ -353,16 +353,29 @@ static void find_backup(struct store_claim *claim)
         BYTES(""), visit_head, heads_listed);
 }
 
+/* The operator confirms a copy by removing its marks, except those of the folders. A reclaim outranks the heartbeat instead. */
+static void follow_marks(struct store_claim *claim)
+{
+    struct core *c = claim->store.task.core;
+
+    if (is_marked_as_copy(&claim->store.task) || image_backup(c->image).is_copy) {
+        directory_location_update(c, LOCATION_IS_MARKED);
+    } else if (directory_location(c) == LOCATION_MARKED_COPY) {
+        directory_location_update(c, LOCATION_IS_DECIDED);
+        claim->watch.peer_evidence = EVIDENCE_NONE;
+    }
+}
+
 static void decide(struct store_claim *claim)
 {
     struct remote_folders_summary folders = remote_folders_summarize(claim->store.task.core->image);
 
     claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
+    follow_marks(claim);
     if (is_marked_as_copy(&claim->store.task)) {
         claim->holds = false;
         claim->evidence = EVIDENCE_NONE;
         claim->watch = (struct claim_watch){0};
-        directory_location_update(claim->store.task.core, LOCATION_IS_DECIDED);
         set_access(claim, STORE_USED_BY_OTHER);
         finish(claim);
     } else if (has_newer_backup(claim)) {
@@ -398,6 +411,7 @@ static void ask_broker(struct store_claim *claim)
 
         if (b->id != c->node->broker_id && !b->only_controls && peers_is_alive(c, b->id)) {
             claim->step = CLAIM_ASKING;
+            claim->member_id = b->id;
             task_call(&claim->store.task,
                       (struct task_call){.to = task_node(b->id),
                                          .api = API_DESCRIBE_REMOTE_LOGS,
@@ -419,13 +433,7 @@ static void broker_answered(struct task *t)
 
     claim->watch.has_granted_peer |= has_access;
     if (t->err == OK && claim->member.has_store) {
-        const int8_t evidence = claim->member.claim_evidence;
-
-        /* An older release sends none, and its directory is not new if its cluster has used the store. */
-        claim->watch.peer_evidence =
-            MAX(claim->watch.peer_evidence, evidence < 0 || evidence > EVIDENCE_ORIGINAL
-                                                ? EVIDENCE_HAD_ACCESS
-                                                : (enum claim_evidence)evidence);
+        claim_note_peer(claim, claim->member_id, claim->member.claim_evidence);
     }
     t->err = OK;
     if (has_access && claim->read.processes.len <= 0) {
@@ -437,7 +445,7 @@ static void broker_answered(struct task *t)
 
 static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
 {
-    const struct core *c = claim->store.task.core;
+    struct core *c = claim->store.task.core;
     const struct cluster_heartbeat *h = &claim->read;
     bool is_witness = h->writer_id != c->node->broker_id || !has_other_broker(c);
     bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
@@ -446,6 +454,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     claim->reclaim_term = h->reclaim_term;
     claim->takeovers = h->takeovers;
     claim->evidence = EVIDENCE_HAD_ACCESS;
+    directory_note_heartbeat(c, h->written_ms);
     claim->watch = (struct claim_watch){0};
     for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
         claim->is_current &= heartbeat_lists(h, store_process_of(c, image_broker_at(c->image, i)));
@@ -595,18 +604,24 @@ void store_claim_image_changed(struct store_claim *claim)
     if ((directory_location(c) != LOCATION_SAME || claim->watch.peer_evidence == EVIDENCE_COPY) &&
         remote_folders_summarize(c->image).is_copy) {
         claim->evidence = claim->watch.peer_evidence = EVIDENCE_NONE;
-        directory_location_update(c, LOCATION_IS_DECIDED);
+        /* Metadata from before the registration may have a mark that was removed long ago. */
+        if (!registration_is_awaited(c)) {
+            directory_location_update(c, image_backup(c->image).is_copy ? LOCATION_IS_MARKED
+                                                                        : LOCATION_IS_COPY);
+        }
         set_access(claim, STORE_USED_BY_OTHER);
     }
 }
 
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
 {
-    const struct core *c = claim->store.task.core;
+    struct core *c = claim->store.task.core;
     struct remote_folders_summary folders = remote_folders_summarize(c->image);
 
     ASSERT(claim->may_write && claim->is_writer);
     claim->holds = true;
+    directory_note_heartbeat(c, h->written_ms);
+    directory_location_update(c, LOCATION_UNDECIDED);
     if (!image_allows(c->image, FEATURE_LEVEL_5)) {
         return;
     }

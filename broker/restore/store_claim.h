@@ -8,7 +8,7 @@
  *           changing, this cluster is a copy, and its folders become read-only until an operator reclaims them.
  * MOVED     A copy that has started in another location (directory_location.h) takes nothing over, because its original may only be
  *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access or is in its place.
- *           Brokers with new directories wait too, until one that has had access answers: they may have been filled from a copy.
+ *           New directories, and moved ones that have missed heartbeats, wait too: they may come from a copy or a snapshot.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
@@ -44,7 +44,7 @@ enum claim_step {
 
 /* What a broker's directory says about a foreign heartbeat. The highest value among the brokers decides. Brokers exchange these numbers. */
 enum claim_evidence {
-    EVIDENCE_NONE,       /* the directory is new, or the heartbeat has not been read */
+    EVIDENCE_NONE,       /* the directory is new or outdated, or the heartbeat has not been read */
     EVIDENCE_HAD_ACCESS, /* it may be a backup, or have moved */
     EVIDENCE_COPY,       /* it is a copy in another location */
     EVIDENCE_ORIGINAL,   /* it is in its place, and the heartbeat lists one of its runs */
@@ -77,9 +77,10 @@ struct store_claim {
         /* From the replies of other brokers. */
         bool has_granted_peer;
         enum claim_evidence peer_evidence;
+        int32_t witness; /* the broker that has sent it */
     } watch;
     bool is_reporting_old, has_reported_old, has_newer_schemas, has_found_folder;
-    int32_t member_at;
+    int32_t member_at, member_id;
     struct backup_object head;
     bool knows_backup; /* the store with this cluster's heartbeat has no newer head */
     struct describe_remote_logs_response member;

@@ -10,7 +10,8 @@
 
 enum { LONG_WATCH_US = 17 * SECOND_US }; /* with the heartbeats of begin_with_heartbeats() */
 
-enum copy_method { KEEPS_TIMES, SETS_TIMES, OLDER_SNAPSHOT, COPY_METHOD_COUNT };
+/* An OLDER_SNAPSHOT lacks metadata changes of the original, and an IDLE_SNAPSHOT only its later heartbeats. */
+enum copy_method { KEEPS_TIMES, SETS_TIMES, OLDER_SNAPSHOT, IDLE_SNAPSHOT, COPY_METHOD_COUNT };
 
 static void set_host_name(struct stage *s, int broker, const char *name)
 {
@@ -73,7 +74,10 @@ static void copy_elsewhere(struct stage *s, enum copy_method method)
     }
     all_on(s);
     archive(s, 1);
-    all_off(s);
+    run_for(s, 5 * SECOND_US);
+    if (method != IDLE_SNAPSHOT) {
+        all_off(s);
+    }
     for (int i = 0; i < s->cluster.count; i++) {
         sim_disk_copy(disk_of(s, i), "/data0", disk_of(s, i), "/backup");
     }
@@ -83,7 +87,9 @@ static void copy_elsewhere(struct stage *s, enum copy_method method)
             set(s, SETTINGS("segment.ms", i % 2 ? "7000000" : "8000000"));
         }
         archive(s, 1);
-        run_for(s, 5 * SECOND_US);
+    }
+    if (method >= OLDER_SNAPSHOT) {
+        run_for(s, method == IDLE_SNAPSHOT ? 2 * LONG_WATCH_US : 5 * SECOND_US);
         all_off(s);
         promises_free(s->cluster.promises);
         s->cluster.promises = promises_new();
@@ -92,7 +98,7 @@ static void copy_elsewhere(struct stage *s, enum copy_method method)
         sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
         if (method == SETS_TIMES) {
             sim_disk_touch(disk_of(s, i));
-        } else if (method == OLDER_SNAPSHOT) {
+        } else if (method >= OLDER_SNAPSHOT) {
             sim_disk_touch_one(disk_of(s, i), "/data0/clock");
         }
         set_host_name(s, i, "spare\n");
@@ -140,6 +146,13 @@ SCENARIO(tiering_copy_in_a_new_location_waits_for_the_operator, SIM_FEW_SEEDS)
     set(s, SETTINGS("retention.ms", "-1"));
     write_batches(s, 1);
     WAIT(s, is_failing_with(s, "new location"));
+    const struct command how = terminal(s);
+    const struct command_result one = command_run(&how, "remote reclaim " TIERED_TOPIC ORIGINAL);
+
+    SCENARIO_CHECK(one.status != 0 && strstr(one.err, "--all") != NULL,
+                   "the reclaim of one topic confirms the whole copy: %s", one.err);
+    SCENARIO_CHECK(strstr(command_run(&how, "backup enable" ORIGINAL).err, "new location") != NULL,
+                   "a paused copy claims to start a backup");
     SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
     confirm(s, draw_option(run, "confirms_offline", 50));
     WAIT(s, all_have(s, STORE_GRANTED));
@@ -174,6 +187,9 @@ SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
     cluster_stage_empty(&s->cluster, (empty + 1) % 3);
     run_for(s, 2 * LONG_WATCH_US);
     all_off(s);
+    if (draw_option(run, "copies_again", 50)) {
+        move_by_copying(s, empty);
+    }
     power_on(s, empty);
     power_on(s, (empty + 1) % 3);
     run_for(s, 3 * LONG_WATCH_US);
@@ -281,6 +297,12 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
 
     SCENARIO_CHECK(reclaim.status != 0 && strstr(reclaim.err, "backup enable") != NULL,
                    "a reclaim without topics does not name the right command: %s", reclaim.err);
+    if (draw_option(run, "creates_topic", 50)) {
+        WAIT(s, command_run(&how, "topic create later --config remote.storage.enable=true" ORIGINAL)
+                        .status == 0);
+        all_off(s);
+        all_on(s);
+    }
     run_for(s, 2 * LONG_WATCH_US);
     SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
     WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
