@@ -1,6 +1,6 @@
 /* broker/links/link_steps.c: runs the steps of a link.
  *
- * A failed step is repeated in the next round. If its failure took long, as a timeout does, it waits several times as long, so that an
+ * A failed step is repeated in the next round. If two failures in a row took long, as timeouts do, it waits several times as long, so that an
  * unreachable registry does not keep the offsets from being copied.
  */
 #include "broker/links/link_steps.h"
@@ -150,10 +150,13 @@ static void conclude(struct link_steps *r, const char *failure)
     if (failure == NULL) {
         state->due_us = r->round_us + interval_us * (uint64_t)link_step_table[r->at]->every;
     } else {
-        state->due_us = MAX(r->round_us + interval_us, c->now_us + took_us * FAILURE_PAUSE_FACTOR);
+        const uint64_t pause_us = state->has_failed_slowly ? took_us * FAILURE_PAUSE_FACTOR : 0;
+
+        state->due_us = MAX(r->round_us + interval_us, c->now_us + pause_us);
         r->failed = r->failed != NULL ? r->failed : state;
         c->stats.link_steps_failed += !r->context.is_dry_run;
     }
+    state->has_failed_slowly = failure != NULL && took_us * FAILURE_PAUSE_FACTOR > interval_us;
     /* A promotion may repeat its steps for hours, and the other topics still need theirs. */
     if (r->context.is_final && !link_step_table[r->at]->is_cluster_wide) {
         state->due_us = due_us;

@@ -54,11 +54,12 @@ struct link_steps {
         struct step_report report;
         uint64_t due_us; /* 0: in the next round */
         void *kept;
-        bool is_outdated;     /* the source has changed since the step began */
-        bool is_replaced;     /* the standby round does its work, and writes its report */
-        bool runs_finally;    /* it runs before a promotion although it is replaced */
-        bool is_hidden;       /* it does not apply to this source */
-    } states[LINK_STEPS_MAX]; /* by row of link_step_table[] */
+        bool has_failed_slowly; /* in its last run */
+        bool is_outdated;       /* the source has changed since the step began */
+        bool is_replaced;       /* the standby round does its work, and writes its report */
+        bool runs_finally;      /* it runs before a promotion although it is replaced */
+        bool is_hidden;         /* it does not apply to this source */
+    } states[LINK_STEPS_MAX];   /* by row of link_step_table[] */
     const struct link_step_state
         *failed; /* in done(): the first step that has just failed, or NULL */
 

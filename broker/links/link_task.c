@@ -19,7 +19,7 @@ struct link_tasks {
 
 enum { RETRY_US = 1000 * 1000 };
 
-static struct link_task *task_of(const struct core *c, struct uuid link_id)
+struct link_task *link_task_find(const struct core *c, struct uuid link_id)
 {
     if (c->link_tasks != NULL) {
         list_for_each (&c->link_tasks->all, at) {
@@ -99,8 +99,8 @@ static void reconcile(struct core *c)
     for (int32_t i = 0; i < image_record_count(c->image, RECORDS_LINK); i++) {
         const struct link_record *link = image_record_at(c->image, RECORDS_LINK, i);
 
-        if (runs_here(c, link) && task_of(c, link->link_id) == NULL && !task_start(c, link) &&
-            !timer_pending(&tasks->timer)) {
+        if (runs_here(c, link) && link_task_find(c, link->link_id) == NULL &&
+            !task_start(c, link) && !timer_pending(&tasks->timer)) {
             core_timer(c, &tasks->timer, RETRY_US);
         }
     }
@@ -121,7 +121,7 @@ static void restart(struct link_task *t)
 static void link_changed(void *core, const void *old, const void *now)
 {
     const struct link_record *link = now;
-    struct link_task *t = old == NULL || link == NULL ? NULL : task_of(core, link->link_id);
+    struct link_task *t = old == NULL || link == NULL ? NULL : link_task_find(core, link->link_id);
 
     if (t != NULL && !failover_notes_are_only_change(old, link)) {
         restart(t);
@@ -131,7 +131,7 @@ static void link_changed(void *core, const void *old, const void *now)
 static void mirror_changed(void *core, const void *old, const void *now)
 {
     const struct mirror_record *before = old, *after = now;
-    struct link_task *t = task_of(core, (after != NULL ? after : before)->link_id);
+    struct link_task *t = link_task_find(core, (after != NULL ? after : before)->link_id);
 
     if (t == NULL) {
         return;
@@ -147,7 +147,7 @@ static void mirror_changed(void *core, const void *old, const void *now)
 static void checkpoint_changed(void *core, const void *old, const void *now)
 {
     const struct link_checkpoint_record *before = old, *after = now;
-    struct link_task *t = after == NULL ? NULL : task_of(core, after->link_id);
+    struct link_task *t = after == NULL ? NULL : link_task_find(core, after->link_id);
 
     if (t != NULL && (after->stage != CHECKPOINT_FOLLOWING ||
                       (before != NULL && before->stage != after->stage))) {
@@ -203,7 +203,7 @@ void link_tasks_stop(struct core *c)
 
 void link_task_keep_checkpoint(const struct core *zero, struct uuid link_id)
 {
-    const struct link_task *t = task_of(zero, link_id);
+    const struct link_task *t = link_task_find(zero, link_id);
 
     if (t != NULL) {
         standby_keep(t->standby);
@@ -226,7 +226,7 @@ static void describe_step(const char *name, const struct step_report *report, st
 void link_task_describe(const struct core *zero, struct uuid link_id, struct arena *arena,
                         struct link_status_response *out)
 {
-    const struct link_task *t = task_of(zero, link_id);
+    const struct link_task *t = link_task_find(zero, link_id);
 
     if (t == NULL) {
         return;

@@ -150,3 +150,6 @@ void link_promotion_note_failed_step(struct link_task *t);
 void link_promotion_note_checkpoint(struct link_task *t, const char *reason);
 /* Adds the promotion of the selected topics to the update. Returns false if the source's ends have moved since they were selected. */
 bool link_promotion_confirm(struct link_task *t);
+
+/* Returns the link's task, or NULL if this node does not run it. Call it on core 0. */
+struct link_task *link_task_find(const struct core *c, struct uuid link_id);

@@ -4,6 +4,7 @@
  * it can be on Kafka. So offset n may be stored only when the mirror of JOBS has n records and their n markers.
  */
 #include "broker/links/link_steps.h"
+#include "broker/links/link_task_internal.h"
 #include "schema/delete_groups.h"
 #include "schema/delete_records.h"
 #include "schema/end_txn.h"
@@ -359,6 +360,33 @@ TEST(link_offsets_that_have_not_changed_wait_for_nothing)
     stage_produce(&a.source, (struct stage_batch){.producer = &a.producer});
     stage_run_ms(&a.target, 30000);
     CHECK(offsets_step(&a).succeeded_ms > stage_now_ms(&a.target) - 10000);
+    stop(&a);
+}
+
+static bool is_copying_offsets(void *task)
+{
+    const struct link_steps *steps = &((struct link_task *)task)->steps;
+
+    return steps->state == STEPS_RUNNING && link_step_table[steps->at] == &link_sync_offsets;
+}
+
+TEST(link_offsets_continue_at_once_after_a_single_timeout)
+{
+    struct application a;
+
+    start(&a, arena, 0);
+    struct link_task *task =
+        link_task_find(node_core(a.target.at[0].node, 0), link_request(SOURCE_ADDRESS).link_id);
+
+    CHECK(task != NULL &&
+          sim_run_until(a.target.sim, is_copying_offsets, task, 60 * (uint64_t)US_PER_S));
+    sim_net_cut_both(a.target.at[0].machine, a.source.at[0].machine);
+    AWAIT(&a.target, offsets_step(&a).failure.len > 0);
+    sim_net_heal_all(a.target.sim);
+    process_order(&a);
+    write_marker(&a);
+    stage_run_ms(&a.target, 45000);
+    CHECK_EQ(checked_offset(&a), 1);
     stop(&a);
 }
 
