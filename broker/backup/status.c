@@ -8,6 +8,7 @@
 #include "broker/core/node.h"
 #include "broker/image/remote_folders.h"
 #include "broker/tiering/shared_objects.h"
+#include "broker/tiering/store_access.h"
 
 enum { LATE_INTERVALS = 10, LATE_MS_MIN = 10000 };
 
@@ -25,11 +26,13 @@ void backup_describe(const struct core *c, struct describe_backup_response *out)
             ? NULL
             : backup_refusal(c);
 
+    const bool is_paused = object_store_exists(c->node) && store_access(c) == STORE_MOVED_COPY;
+
     out->state = bytes_of(states[r.state]);
     out->keep_ms = r.keep_ms;
     out->checkpoint_ms = r.checkpoint_ms;
     out->age_ms = MAX(age_ms, -age_ms); /* a checkpoint from the future must not look fresh */
-    out->is_late = r.state == BACKUP_ENABLED && (out->age_ms > late_ms || r.is_copy);
+    out->is_late = r.state == BACKUP_ENABLED && (out->age_ms > late_ms || r.is_copy || is_paused);
     out->lacks_secrets = r.lacks_secrets;
     out->damaged_count = r.damaged_count;
     out->failure = refusal != NULL ? bytes_of(refusal) : r.failure;

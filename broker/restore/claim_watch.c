@@ -116,10 +116,24 @@ void claim_note_peer(struct store_claim *claim, int32_t broker, int8_t sent)
     const enum claim_evidence evidence =
         sent < 0 || sent > EVIDENCE_ORIGINAL ? EVIDENCE_HAD_ACCESS : (enum claim_evidence)sent;
 
+    w->answer_count = evidence == EVIDENCE_PENDING ? 0 : MIN(w->answer_count, INT32_MAX - 1) + 1;
     if (evidence > w->peer_evidence || (broker == w->witness && evidence == EVIDENCE_HAD_ACCESS)) {
         w->peer_evidence = evidence;
         w->witness = broker;
     }
+}
+
+bool claim_has_heard_all(const struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+    int32_t others = 0;
+
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        others += b->id != c->node->broker_id && !b->only_controls;
+    }
+    return claim->watch.answer_count >= others;
 }
 
 /* A node that was moved within a running cluster finds a broker with access during the short watch. The pause begins before any other

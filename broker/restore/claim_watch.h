@@ -25,8 +25,10 @@ bool claim_has_watched(const struct store_claim *claim, int half_intervals);
 /* True if this directory cannot show that its cluster wrote the heartbeat: it has moved, or is restored, empty or outdated. */
 bool claim_is_stranger(const struct store_claim *claim);
 enum claim_evidence claim_own_evidence(const struct store_claim *claim);
-/* Notes the evidence in another broker's response. */
+/* Notes the evidence in another broker's response, or EVIDENCE_PENDING for a broker that is down. */
 void claim_note_peer(struct store_claim *claim, int32_t broker, int8_t sent);
+/* True if every other broker has sent evidence in the latest round of questions. */
+bool claim_has_heard_all(const struct store_claim *claim);
 /* True if the takeover must wait for the operator, because the strongest evidence among the brokers is that of a copy, or is none. */
 bool claim_is_moved_copy(const struct store_claim *claim);
 /* True if the heartbeat, which must be readable, has a longer default retention, and the operator may not have shortened it. */

@@ -476,7 +476,8 @@ const char *cluster_backup_failure(const struct core *c)
 
 int8_t cluster_backup_evidence(const struct core *c)
 {
-    return (int8_t)(c->cluster_backup == NULL ? EVIDENCE_NONE : c->cluster_backup->claim.evidence);
+    return (int8_t)(c->cluster_backup == NULL ? EVIDENCE_PENDING
+                                              : c->cluster_backup->claim.evidence);
 }
 
 void cluster_backup_image_changed(struct core *c, const struct image *old)

@@ -12,7 +12,6 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
-#include "broker/image/internal_topics.h"
 #include "broker/objects/object_store.h"
 #include "broker/peers/peer_history.h"
 
@@ -26,7 +25,6 @@ struct directory_location {
     uint32_t here, saved; /* checksums of the two locations */
     int64_t heartbeat_ms;
     enum location_state state;
-    bool awaits_store;     /* a new directory gets its file when the cluster uses a store */
     struct env_lane *lane; /* NULL until needed */
     struct core_job job;
     char text[TEXT_BYTES]; /* lent to the job */
@@ -147,7 +145,7 @@ enum err directory_location_open(struct core *c)
     parse(l, text);
     if (e == ERR_NOT_FOUND) {
         l->state = is_new ? LOCATION_NEW : LOCATION_UNKNOWN;
-        l->awaits_store = is_new;
+        l->is_dirty = is_new;
     }
     note(l, LOCATION_UNDECIDED);
     if (n->is_restoring) {
@@ -162,19 +160,6 @@ enum err directory_location_open(struct core *c)
         saved(c, &l->job);
     }
     return OK;
-}
-
-void directory_location_image_changed(struct core *c, const struct image *old)
-{
-    struct directory_location *l = c->location;
-
-    (void)old;
-    if (l != NULL && l->awaits_store && c->image != NULL &&
-        image_topic_by_name(c->image, REMOTE_STATE_TOPIC) != NULL) {
-        l->awaits_store = false;
-        l->is_dirty = true;
-        directory_location_update(c, LOCATION_UNDECIDED);
-    }
 }
 
 enum location_state directory_location(const struct core *c)

@@ -30,7 +30,6 @@ enum location_finding {
 /* Module hooks. Opening blocks, and may write the file. It fails only with ERR_NOMEM: a disk error is logged, and
  * directory_location_update() repeats the write. */
 enum err directory_location_open(struct core *c);
-void directory_location_image_changed(struct core *c, const struct image *old);
 void directory_location_free(struct core *c);
 
 /* The following need an object store. */

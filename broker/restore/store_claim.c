@@ -166,12 +166,13 @@ static bool pause_as_moved_copy(struct store_claim *claim)
     return true;
 }
 
-/* A reclaim needs feature level 5 and a folder. Without those, the pause is recorded like any other copy, whose overrides then apply. */
+/* A reclaim needs feature level 5 and a folder. Without those, the pause is recorded like any other copy, whose overrides then apply.
+ * The record outlasts the pause, so it waits for all brokers: one that is down may still be in its place. */
 static bool must_record_copy(const struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
 
-    return claim->is_writer && store_access(c) == STORE_MOVED_COPY &&
+    return claim->is_writer && store_access(c) == STORE_MOVED_COPY && claim_has_heard_all(claim) &&
            (!image_allows(c->image, FEATURE_LEVEL_5) ||
             (remote_folders_summarize(c->image).owned_count == 0 &&
              (claim->has_reported_old || !claim->watch.is_old)));
@@ -362,7 +363,7 @@ static void follow_marks(struct store_claim *claim)
         directory_location_update(c, LOCATION_IS_MARKED);
     } else if (directory_location(c) == LOCATION_MARKED_COPY) {
         directory_location_update(c, LOCATION_IS_DECIDED);
-        claim->watch.peer_evidence = EVIDENCE_NONE;
+        claim->watch.peer_evidence = EVIDENCE_PENDING;
     }
 }
 
@@ -374,7 +375,7 @@ static void decide(struct store_claim *claim)
     follow_marks(claim);
     if (is_marked_as_copy(&claim->store.task)) {
         claim->holds = false;
-        claim->evidence = EVIDENCE_NONE;
+        claim->evidence = EVIDENCE_PENDING;
         claim->watch = (struct claim_watch){0};
         set_access(claim, STORE_USED_BY_OTHER);
         finish(claim);
@@ -409,7 +410,12 @@ static void ask_broker(struct store_claim *claim)
         claim->member_at = (claim->member_at + 1) % count;
         const struct image_broker *b = image_broker_at(c->image, claim->member_at);
 
-        if (b->id != c->node->broker_id && !b->only_controls && peers_is_alive(c, b->id)) {
+        if (b->id == c->node->broker_id || b->only_controls) {
+            continue;
+        }
+        if (!peers_is_alive(c, b->id)) {
+            claim_note_peer(claim, b->id, EVIDENCE_PENDING);
+        } else {
             claim->step = CLAIM_ASKING;
             claim->member_id = b->id;
             task_call(&claim->store.task,
@@ -432,9 +438,9 @@ static void broker_answered(struct task *t)
         t->err == OK && claim->member.has_store && claim->member.backup_failure.at == NULL;
 
     claim->watch.has_granted_peer |= has_access;
-    if (t->err == OK && claim->member.has_store) {
-        claim_note_peer(claim, claim->member_id, claim->member.claim_evidence);
-    }
+    claim_note_peer(claim, claim->member_id,
+                    t->err == OK && claim->member.has_store ? claim->member.claim_evidence
+                                                            : (int8_t)EVIDENCE_PENDING);
     t->err = OK;
     if (has_access && claim->read.processes.len <= 0) {
         accept_own(claim, &folders);
@@ -603,7 +609,7 @@ void store_claim_image_changed(struct store_claim *claim)
 
     if ((directory_location(c) != LOCATION_SAME || claim->watch.peer_evidence == EVIDENCE_COPY) &&
         remote_folders_summarize(c->image).is_copy) {
-        claim->evidence = claim->watch.peer_evidence = EVIDENCE_NONE;
+        claim->evidence = claim->watch.peer_evidence = EVIDENCE_PENDING;
         /* Metadata from before the registration may have a mark that was removed long ago. */
         if (!registration_is_awaited(c)) {
             directory_location_update(c, image_backup(c->image).is_copy ? LOCATION_IS_MARKED

@@ -44,7 +44,8 @@ enum claim_step {
 
 /* What a broker's directory says about a foreign heartbeat. The highest value among the brokers decides. Brokers exchange these numbers. */
 enum claim_evidence {
-    EVIDENCE_NONE,       /* the directory is new or outdated, or the heartbeat has not been read */
+    EVIDENCE_PENDING,    /* the heartbeat has not been read */
+    EVIDENCE_NONE,       /* the directory is new or outdated */
     EVIDENCE_HAD_ACCESS, /* it may be a backup, or have moved */
     EVIDENCE_COPY,       /* it is a copy in another location */
     EVIDENCE_ORIGINAL,   /* it is in its place, and the heartbeat lists one of its runs */
@@ -77,7 +78,8 @@ struct store_claim {
         /* From the replies of other brokers. */
         bool has_granted_peer;
         enum claim_evidence peer_evidence;
-        int32_t witness; /* the broker that has sent it */
+        int32_t witness;      /* the broker that has sent it */
+        int32_t answer_count; /* brokers in a row that have sent evidence */
     } watch;
     bool is_reporting_old, has_reported_old, has_newer_schemas, has_found_folder;
     int32_t member_at, member_id;

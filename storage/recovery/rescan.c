@@ -50,10 +50,10 @@ void rescan_doubt_transactions(struct plog *l, int64_t end)
     const int64_t oldest = transactions_oldest(t);
     struct log_rescan *r = &l->rescan;
 
-    if (oldest < 0 || !rescan_is_needed(l)) {
+    if (!rescan_is_needed(l)) {
         return;
     }
-    const int64_t from = transactions_begun_at(t, oldest);
+    const int64_t from = oldest < 0 ? l->end.offset : transactions_begun_at(t, oldest);
 
     r->doubt_from = r->doubt_end == 0 ? from : MIN(r->doubt_from, from);
     r->doubt_end = MAX(r->doubt_end, end);

@@ -6,8 +6,8 @@
  *          needed, and it counts as corrupt in elections (plog_corrupt_offset()).
  * WAITING  Meanwhile a replicated log is not compacted, and lookups of its producers and aborted transactions must be retried. An
  *          unreplicated log uses what it knows, and so does a replicated one after plog_stop_awaiting_repair().
- * DOUBT    A transaction that is open at the start of the range may have its marker there, so its outcome is unknown. Until the rescan,
- *          lookups from its first record to the end of the range fail with ERR_CORRUPT, and the log is not compacted.
+ * DOUBT    The outcome is unknown for the range's own records, which an index may still lead to, and for a transaction that is open at its
+ *          start. Until the rescan, lookups for those offsets fail with ERR_CORRUPT, and the log is not compacted.
  *
  * All functions run on the store's core, except while the log is being opened.
  */

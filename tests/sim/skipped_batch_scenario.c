@@ -178,6 +178,10 @@ static void check_doubt(struct storage_host *h, const struct damage *d)
     buf_init(&aborted, sizeof(struct aborted_transaction));
     SCENARIO_CHECK(plog_aborted_poll(l, 0, RECORDS, &aborted) == (d->is_marker ? ERR_CORRUPT : OK),
                    "with damage at byte %zu, the first batch gets a wrong outcome", d->at);
+    /* An index may still lead to intact batches in such a range, but their transactions are unknown. */
+    SCENARIO_CHECK(d->at > AT_MAGIC ||
+                       plog_aborted_poll(l, RECORDS, RECORDS + 1, &aborted) == ERR_CORRUPT,
+                   "with damage at byte %zu, the skipped range has an outcome", d->at);
     SCENARIO_CHECK(plog_aborted_poll(l, 2 * RECORDS, plog_end(l), &aborted) == OK,
                    "with damage at byte %zu, later records are refused", d->at);
     buf_deinit(&aborted);

@@ -10,6 +10,8 @@
 
 enum { LONG_WATCH_US = 17 * SECOND_US }; /* with the heartbeats of begin_with_heartbeats() */
 
+enum { LOCATION_BYTES_MAX = 64 };
+
 /* An OLDER_SNAPSHOT lacks metadata changes of the original, and an IDLE_SNAPSHOT only its later heartbeats. */
 enum copy_method { KEEPS_TIMES, SETS_TIMES, OLDER_SNAPSHOT, IDLE_SNAPSHOT, COPY_METHOD_COUNT };
 
@@ -60,8 +62,10 @@ static void all_on(struct stage *s)
 
 static void move_by_copying(struct stage *s, int broker)
 {
-    sim_disk_copy(disk_of(s, broker), "/data0", disk_of(s, broker), "/backup");
-    sim_disk_copy(disk_of(s, broker), "/backup", disk_of(s, broker), "/data0");
+    const char *dir = s->cluster.brokers[broker].disks == 0 ? "/data0" : "/data1";
+
+    sim_disk_copy(disk_of(s, broker), dir, disk_of(s, broker), "/backup");
+    sim_disk_copy(disk_of(s, broker), "/backup", disk_of(s, broker), dir);
     set_host_name(s, broker, "new\n");
 }
 
@@ -268,6 +272,47 @@ SCENARIO(tiering_node_that_moves_during_a_full_stop_pauses_nothing, SIM_FEW_SEED
     WAIT(s, all_have(s, STORE_GRANTED));
     archive(s, 1);
     converge(s);
+    end(s);
+}
+
+/* The metadata must not mark the cluster as a copy while a broker that could prove the opposite is down. */
+SCENARIO(tiering_backup_continues_when_an_unmoved_node_starts_late, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    const struct command how = terminal(s);
+
+    delete_topic(s);
+    WAIT(s, folder_count(s) == 0);
+    WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
+    run_for(s, 10 * SECOND_US);
+    all_off(s);
+    for (int i = 0; i < 2; i++) {
+        move_by_copying(s, i);
+        power_on(s, i);
+    }
+    run_for(s, 2 * LONG_WATCH_US);
+    power_on(s, 2);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    end(s);
+}
+
+/* The node may restart before it has any sign that its cluster uses a store. */
+SCENARIO(tiering_empty_node_is_recorded_as_new_at_its_first_startup, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    struct buf text;
+
+    set_down(s, true);
+    cluster_stage_empty(&s->cluster, 0);
+    power_off(s, 0);
+    buf_init(&text, LOCATION_BYTES_MAX);
+    SCENARIO_CHECK(sim_disk_peek(disk_of(s, 0), "/data1/location", &text) == OK &&
+                       bytes_ends_with(buf_view(&text), BYTES(" new\n")),
+                   "the directory is not recorded as new");
+    buf_deinit(&text);
+    set_down(s, false);
+    power_on(s, 0);
+    WAIT(s, all_have(s, STORE_GRANTED));
     end(s);
 }
 
