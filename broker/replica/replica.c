@@ -21,6 +21,7 @@
 #include "broker/replica/replica_internal.h"
 #include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
+#include "storage/recovery/rescan.h"
 
 static void group_moved(void *context, enum err e)
 {
@@ -134,6 +135,17 @@ static bool misses_copy(const struct replica *r)
            plog_end(r->log) == 0;
 }
 
+/* A sole replica that has lost its term and vote runs without a Raft group, but its log still looks replicated. */
+static void stop_awaiting_repair(const struct replica *r, struct bytes topic)
+{
+    if (plog_stop_awaiting_repair(r->log)) {
+        log_warn(
+            "no replica has repaired a corrupt range; continuing without its producers and "
+            "transaction markers",
+            "topic=%.*s partition=%d", BYTES_ARG(topic), r->key.partition);
+    }
+}
+
 enum err replica_open(struct replica *r, struct core *c, const struct replica_config *config)
 {
     const struct plog_config log = {.key = replica_log_key(config),
@@ -179,6 +191,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                 "or start it empty with 'weir partition recover'",
                 BYTES_ARG(config->topic), config->key.partition);
         } else if (!config->has_others || !plog_folder_was_lost(r->log)) {
+            stop_awaiting_repair(r, config->topic);
             return OK; /* otherwise the new replicas of a reassignment may have the records */
         }
         group.member_count = 0;

@@ -14,6 +14,7 @@
 #include "storage/plog_mirror.h"
 #include "storage/plog_producers.h"
 #include "storage/plog_raft.h"
+#include "storage/recovery/rescan.h"
 #include "storage/retention.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"
@@ -266,6 +267,12 @@ struct producers *plog_producers(struct plog *l)
 }
 
 bool plog_end_was_lost(const struct plog *l)
+{
+    (void)l;
+    return false;
+}
+
+bool plog_stop_awaiting_repair(struct plog *l)
 {
     (void)l;
     return false;

@@ -1,0 +1,141 @@
+/* tests/sim/corrupt_sole_scenario.c: a sole replica starts with a corrupt batch in its active segment, and without its checkpoint.
+ *
+ * The seed decides whether the replica was never moved, was moved, or is the last of three. All of them must behave alike.
+ */
+#include "storage/storage_internal.h"
+#include "tests/sim/script_transactions.h"
+
+#include <stdio.h>
+
+#define TOPIC "sole"
+
+enum {
+    BROKERS = 3,
+    AT_MAGIC = 16,
+    AT_PRODUCER_ID = 43,
+    FILE_BYTES_MAX = 1 << 20,
+    SETTLE_US = 5 * US_PER_S,
+};
+
+/* The log's offsets. */
+enum { FIRST, ABORTED, MARKER, SECOND, THIRD, END };
+enum history { NEVER_MOVED, MOVED, REDUCED, HISTORIES };
+
+struct sole {
+    struct cluster_stage stage;
+    struct script_client *client;
+    struct script_producer producer;
+    int32_t epoch; /* the leader epoch of the records */
+};
+
+static struct script_ack produce(struct sole *s)
+{
+    const struct batch_builder_record record = {.value = BYTES("visible")};
+    const struct script_ack ack = script_try_produce_as(s->client, &s->producer, &record, 1);
+
+    s->producer.sequence += ack.error == KAFKA_NONE;
+    return ack;
+}
+
+static void check_write(struct sole *s, int64_t offset)
+{
+    const struct script_ack ack = produce(s);
+
+    SCENARIO_CHECK(ack.error == KAFKA_NONE && ack.offset == offset,
+                   "a write gets error %d and offset %" PRId64, ack.error, ack.offset);
+}
+
+static void begin(struct sole *s, struct scenario_run *run)
+{
+    const enum history history = (enum history)(run->seed % HISTORIES);
+    struct script_producer transactional = {.transactional_id = BYTES("t"), .topic = TOPIC};
+
+    *s = (struct sole){.stage = {.run = run, .count = BROKERS},
+                       .producer = {.id = 1000, .topic = TOPIC}};
+    s->client = script_client_begin(&s->stage);
+    script_client_use_old_transactions(s->client);
+    script_create(s->client, &(struct script_topic){.name = TOPIC,
+                                                    .partitions = 1,
+                                                    .brokers = {history == MOVED, 1, 2},
+                                                    .replicas = history == REDUCED ? BROKERS : 1,
+                                                    .settings = {"segment.bytes", "1048576",
+                                                                 "segment.ms", "86400000"}});
+    if (history != NEVER_MOVED) {
+        script_reassign(s->client,
+                        &(struct script_topic){.name = TOPIC, .partitions = 1, .replicas = 1});
+    }
+    script_sleep(s->client, 2 * SETTLE_US);
+    script_init_producer(s->client, &transactional);
+    check_write(s, FIRST);
+    script_add_and_write(s->client, &transactional, BYTES("aborted"));
+    script_end_transaction(s->client, &transactional, false);
+    script_sleep(s->client, SETTLE_US);
+    check_write(s, SECOND);
+    check_write(s, THIRD);
+    s->epoch = script_replica(s->client, 0, TOPIC, 0)->replica.role.epoch;
+}
+
+static void start(struct sole *s)
+{
+    (void)cluster_stage_up(&s->stage, 0);
+    script_sleep(s->client, SETTLE_US);
+}
+
+/* Changes two bytes at `position` in the batch at `offset`. After a clean shutdown, no journal says where the log ends. */
+static void restart_with_damage(struct sole *s, int64_t offset, uint64_t position)
+{
+    const struct plog *log = script_replica(s->client, 0, TOPIC, 0)->log;
+    struct sim_node *machine = s->stage.brokers[0].machine;
+    struct sim_disk *disk = sim_node_disk(machine);
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    struct buf content;
+    struct batch b;
+
+    plog_dir(log, dir);
+    segment_path(dir, &plog_last_segment(log)->name, ".log", path);
+    cluster_stage_stop(&s->stage, 0);
+    buf_init(&content, FILE_BYTES_MAX);
+    ASSERT(sim_disk_peek(disk, path, &content) == OK);
+    struct bytes rest = buf_view(&content);
+
+    do {
+        ASSERT(batch_next(&rest, &b) == OK);
+    } while (batch_is_internal(&b.header) || b.header.base_offset != offset);
+    position += (uint64_t)(b.bytes.at - content.at);
+    ASSERT(sim_disk_flip(disk, path, position, 3) && sim_disk_flip(disk, path, position + 1, 3));
+    buf_deinit(&content);
+    (void)sim_node_restart(machine);
+    (void)snprintf(path, sizeof(path), "%.1000s/checkpoint", dir);
+    ASSERT(env_unlink(sim_node_env(machine), path) == OK &&
+           env_sync_dir(sim_node_env(machine), dir) == OK);
+    start(s);
+}
+
+static void check_visible(void *context, const struct script_record *r)
+{
+    (void)context;
+    SCENARIO_CHECK(bytes_equal(r->value, BYTES("visible")), "offset %" PRId64 " was aborted",
+                   r->offset);
+}
+
+/* Fetches with read_committed, and returns the next offset. */
+static int64_t check_fetch(struct sole *s, int64_t offset, enum kafka_error expected)
+{
+    struct script_reader r = {.topic = TOPIC, .next = offset, .take = check_visible};
+    int64_t stable;
+    const enum kafka_error error = script_try_fetch_committed(s->client, 0, &r, &stable);
+
+    SCENARIO_CHECK(error == expected, "a fetch at %" PRId64 " gets error %d", offset, error);
+    return r.next;
+}
+
+SCENARIO(a_corrupt_sole_replica_awaits_no_repair, SIM_FEW_SEEDS)
+{
+    struct sole s;
+
+    begin(&s, run);
+    restart_with_damage(&s, SECOND, AT_PRODUCER_ID);
+    SCENARIO_CHECK(check_fetch(&s, THIRD, KAFKA_NONE) == END, "read_committed has to wait");
+    check_write(&s, END);
+    script_client_end(s.client);
+}
