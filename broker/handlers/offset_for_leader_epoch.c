@@ -42,6 +42,13 @@ static void epoch_at_owner(struct partition_op *op, struct partition *p)
         a->epoch = -1;
         a->end_offset = -1;
     }
+    /* Corruption hides the real end, and a consumer would take the readable one for a truncation. */
+    if (a->error == KAFKA_NONE && plog_state(p->log) == ERR_CORRUPT &&
+        a->end_offset == plog_end(p->log)) {
+        a->error = KAFKA_STORAGE_ERROR;
+        a->epoch = -1;
+        a->end_offset = -1;
+    }
     if (a->error == KAFKA_NONE && a->marks_start && a->end_offset == partition_log_start(p)) {
         a->epoch = -1;
     }

@@ -286,6 +286,9 @@ static enum kafka_error look(struct fetch_part *part, struct partition *p)
     if (p->holds_writes) {
         return KAFKA_OFFSET_NOT_AVAILABLE;
     }
+    if (plog_state(p->log) == ERR_CORRUPT && part->offset >= MAX(end_for(part), part->log_start)) {
+        return KAFKA_CORRUPT_MESSAGE; /* the log continues, but nothing says how far */
+    }
     if (part->offset < MAX(part->log_start, 0) || part->offset > plog_end(p->log)) {
         /* A diverging client is told where the logs part rather than that it is past the end. */
         error = KAFKA_OFFSET_OUT_OF_RANGE;

@@ -12,7 +12,9 @@
 #include "broker/image/provisional.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/partition_internal.h"
+#include "broker/partition/reassignment_apply.h"
 #include "broker/partition/returned_disk.h"
+#include "broker/partition/trim.h"
 #include "broker/replica/replica_takeover.h"
 #include "storage/plog_raft.h"
 
@@ -39,11 +41,18 @@ void lost_end_save(struct partition *p, const struct image_topic *topic)
     }
 }
 
+static bool needs_recovery(const struct partition *p, const struct image_topic *topic)
+{
+    const struct image *image = p->core->image;
+    const struct machine_kind *kind = partition_machine_kind(p->core->node, p->topic);
+
+    return image_allows(image, FEATURE_LEVEL_8) && (kind == NULL || kind->follows_recoveries) &&
+           mirror_is_writable(image_mirror(image, topic->id));
+}
+
 void lost_end_check(struct partition *p, const struct image_topic *topic)
 {
     const struct image_partition *now = &topic->partitions[p->key.partition];
-    const struct image *image = p->core->image;
-    const struct machine_kind *kind = partition_machine_kind(p->core->node, p->topic);
 
     p->lost_epoch = plog_lost_epoch(p->log);
     if (!is_sole(p, now)) {
@@ -55,13 +64,42 @@ void lost_end_check(struct partition *p, const struct image_topic *topic)
                   "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(topic->name),
                   p->key.partition, plog_end(p->log));
     }
-    if (p->lost_epoch >= 0 && image_allows(image, FEATURE_LEVEL_8) &&
-        (kind == NULL || kind->follows_recoveries) &&
+    if (p->lost_epoch >= 0 && needs_recovery(p, topic) &&
         (now->replica_count == 1 || !replica_may_have_copies(&p->replica)) &&
-        !plog_end_is_hidden(p->log) && mirror_is_writable(image_mirror(image, topic->id))) {
+        !plog_end_is_hidden(p->log)) {
         partition_hold(p, HOLD_FOR_LOST_END, true);
         lost_end_follow(p, now);
     }
+}
+
+static enum err truncate_hidden(struct partition *p)
+{
+    uint64_t ticket;
+
+    log_warn("discarding the corrupt end of a log",
+             "topic=%.*s partition=%" PRId32 " end_offset=%" PRId64, BYTES_ARG(p->topic),
+             p->key.partition, plog_end(p->log));
+    return plog_truncate_index(p->log, plog_bound_last(p->log).index, &ticket);
+}
+
+/* The recovery comes first, because nothing would show the loss after a crash. */
+enum err lost_end_discard_hidden(struct partition *p)
+{
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
+
+    if (topic == NULL || p->key.partition >= topic->partition_count) {
+        return fail(ERR_NOT_FOUND, "the partition has been deleted");
+    }
+    const struct image_partition *now = &topic->partitions[p->key.partition];
+
+    if (!needs_recovery(p, topic)) {
+        return truncate_hidden(p);
+    }
+    p->lost_epoch = MAX(p->replica.role.epoch, now->takeover.forced_term);
+    partition_hold(p, HOLD_FOR_LOST_END, true);
+    reassignment_apply_follow(p, now);
+    return OK;
 }
 
 void lost_end_follow(struct partition *p, const struct image_partition *now)
@@ -69,6 +107,9 @@ void lost_end_follow(struct partition *p, const struct image_partition *now)
     if (partition_holds_lost_end(p) &&
         (!is_sole(p, now) || returned_disk_takeover(p->core, now).forced_term > p->lost_epoch)) {
         partition_hold(p, HOLD_FOR_LOST_END, false);
+        if (plog_end_is_hidden(p->log) && (!is_sole(p, now) || truncate_hidden(p) != OK)) {
+            trims_refuse(p, KAFKA_STORAGE_ERROR);
+        }
     }
 }
 

@@ -17,6 +17,9 @@
 void lost_end_save(struct partition *p, const struct image_topic *topic);
 /* Call when the partition has been opened. Reports a lost end, and sets HOLD_FOR_LOST_END if a recovery is due. */
 void lost_end_check(struct partition *p, const struct image_topic *topic);
+/* Gives up the corrupt end of an unreplicated log (plog_end_is_hidden()). If that needs a forced recovery, it sets HOLD_FOR_LOST_END,
+ * and the log is truncated when the hold ends. Returns the errors of plog_truncate_index(). */
+enum err lost_end_discard_hidden(struct partition *p);
 /* Call when the replica has applied a change of the partition's metadata. Ends the hold once a recovery is recorded. */
 void lost_end_follow(struct partition *p, const struct image_partition *now);
 /* Fills in the request for the recovery. Returns false if there is no hold, or if the replica is still starting. */

@@ -2,13 +2,18 @@
  *
  * The rules are Kafka's. A compact-only topic is refused, because it must keep the last value of each key. So is an offset above the
  * high watermark. An offset below the log start changes nothing, and the response has the current log start.
+ *
+ * If corruption hides the end of a sole replica, only TRIM_TO_HIGH_WATERMARK discards that end. The offset at which the readable records end
+ * gets CORRUPT_MESSAGE, because an application that deletes what it has read does not mean the later records.
  */
 #include "broker/partition/trim.h"
 
+#include "broker/partition/lost_end.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/tail_watch.h"
 #include "storage/move/plog_move.h"
+#include "storage/plog_raft.h"
 
 static void trim_back_home(struct partition_op *op)
 {
@@ -42,6 +47,20 @@ static enum kafka_error refusal(const struct partition *p, int64_t offset)
                                                               : KAFKA_NONE;
 }
 
+static enum kafka_error prepare(struct partition *p, const struct trim *t)
+{
+    const enum kafka_error error = refusal(p, t->log_start);
+
+    if (error != KAFKA_NONE || !plog_end_is_hidden(p->log) || replica_is_replicated(&p->replica) ||
+        t->log_start < plog_end(p->log)) {
+        return error;
+    }
+    if (t->offset != TRIM_TO_HIGH_WATERMARK) {
+        return KAFKA_CORRUPT_MESSAGE;
+    }
+    return lost_end_discard_hidden(p) == OK ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
+}
+
 /* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. */
 static bool trim_locally(struct partition *p, struct trim *t)
 {
@@ -69,7 +88,8 @@ static bool must_wait(struct partition *p, const struct trim *t)
 {
     struct partition_observer *o = observers_remote(p);
 
-    return plog_is_paused(p->log) || observers_deletable_end(p, t->log_start) < t->log_start ||
+    return plog_is_paused(p->log) || (partition_holds_lost_end(p) && plog_end_is_hidden(p->log)) ||
+           observers_deletable_end(p, t->log_start) < t->log_start ||
            (o != NULL && !o->hooks->remote_trim(o, t->log_start));
 }
 
@@ -95,7 +115,7 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
     }
     t->log_start = t->offset == TRIM_TO_HIGH_WATERMARK ? partition_high_watermark(p) : t->offset;
     enum kafka_error error =
-        p->machine != NULL ? machine_discard(p->machine, &t->log_start) : refusal(p, t->log_start);
+        p->machine != NULL ? machine_discard(p->machine, &t->log_start) : prepare(p, t);
 
     if (error != KAFKA_NONE) {
         trim_finish(t, error);

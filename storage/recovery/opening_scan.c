@@ -306,12 +306,12 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     }
     opening_report(o, g->summary.base_offset, position,
                    position >= c->size ? "unexpected end of file" : err_crumb());
-    const enum err e = is_followed(o, g, next_base, resume_at, &after)
-                           ? take_corrupt(o, g, c->file, after.position)
-                           : ERR_CORRUPT;
+    const bool has_next = is_followed(o, g, next_base, resume_at, &after);
+    const enum err e = has_next ? take_corrupt(o, g, c->file, after.position) : ERR_CORRUPT;
 
     TRY(e == ERR_CORRUPT ? OK : e);
-    if (e == OK) {
+    /* A batch that may be a marker is skipped too, if the alternative may be to hide the end of the log. */
+    if (e == OK || (has_next && next_base < 0)) {
         resume_at = &after;
     } else if (next_base < 0 && plog_note(l).len > 0) {
         /* The range may hide internal entries, and no later segment header counts them. A replica would get wrong Raft indexes. */

@@ -152,6 +152,12 @@ void lost_end_check(struct partition *p, const struct image_topic *topic)
     (void)topic;
 }
 
+enum err lost_end_discard_hidden(struct partition *p)
+{
+    (void)p;
+    UNREACHABLE();
+}
+
 void lost_end_follow(struct partition *p, const struct image_partition *now)
 {
     (void)p;

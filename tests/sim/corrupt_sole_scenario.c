@@ -2,7 +2,9 @@
  *
  * The seed decides whether the replica was never moved, was moved, or is the last of three. All of them must behave alike.
  */
+#include "schema/offset_for_leader_epoch.h"
 #include "storage/storage_internal.h"
+#include "tests/sim/command.h"
 #include "tests/sim/script_transactions.h"
 
 #include <stdio.h>
@@ -31,8 +33,11 @@ struct sole {
 static struct script_ack produce(struct sole *s)
 {
     const struct batch_builder_record record = {.value = BYTES("visible")};
-    const struct script_ack ack = script_try_produce_as(s->client, &s->producer, &record, 1);
+    struct script_ack ack = script_try_produce_as(s->client, &s->producer, &record, 1);
 
+    if (ack.error == KAFKA_NETWORK_EXCEPTION) { /* the connection was from before a power cut */
+        ack = script_try_produce_as(s->client, &s->producer, &record, 1);
+    }
     s->producer.sequence += ack.error == KAFKA_NONE;
     return ack;
 }
@@ -137,5 +142,72 @@ SCENARIO(a_corrupt_sole_replica_awaits_no_repair, SIM_FEW_SEEDS)
     restart_with_damage(&s, SECOND, AT_PRODUCER_ID);
     SCENARIO_CHECK(check_fetch(&s, THIRD, KAFKA_NONE) == END, "read_committed has to wait");
     check_write(&s, END);
+    script_client_end(s.client);
+}
+
+SCENARIO(a_corrupt_sole_replica_keeps_the_records_after_a_marker, SIM_FEW_SEEDS)
+{
+    struct sole s;
+
+    begin(&s, run);
+    restart_with_damage(&s, MARKER, AT_PRODUCER_ID);
+    check_write(&s, END);
+    struct script_reader r = {.topic = TOPIC, .next = SECOND, .take = check_visible};
+
+    script_read_all(s.client, &r);
+    SCENARIO_CHECK(r.next == END + 1, "the log ends at %" PRId64, r.next);
+    script_client_end(s.client);
+}
+
+/* Returns the end of the records' leader epoch, or -1 after an error. */
+static int64_t epoch_end(struct sole *s)
+{
+    struct arena *arena = s->stage.run->arena;
+    struct offset_for_leader_epoch_request rq;
+    struct offset_for_leader_epoch_response rs;
+
+    offset_for_leader_epoch_request_init(&rq);
+    rq.topics = offset_for_leader_epoch_request_topics_new(arena, 1);
+    rq.topics.at[0].topic = BYTES(TOPIC);
+    rq.topics.at[0].partitions = offset_for_leader_epoch_request_partitions_new(arena, 1);
+    rq.topics.at[0].partitions.at[0].leader_epoch = s->epoch;
+    SCENARIO_CHECK(script_call(s->client, 0, API_OFFSET_FOR_LEADER_EPOCH, &rq, &rs), "no response");
+    return rs.topics.at[0].partitions.at[0].end_offset;
+}
+
+static int trim(struct sole *s, struct sim_node *machine, const char *to)
+{
+    const struct command how = {.machine = machine, .arena = s->stage.run->arena};
+
+    return command_run(&how, "topic trim " TOPIC " --to %s --yes -b 10.0.0.1", to).status;
+}
+
+SCENARIO(a_corrupt_sole_replica_shows_no_shorter_log_until_it_is_trimmed, SIM_FEW_SEEDS)
+{
+    struct sim_node *machine = sim_node_add(run->sim, "10.0.6.1");
+    struct sole s;
+
+    begin(&s, run);
+    restart_with_damage(&s, MARKER, AT_MAGIC);
+    for (int64_t offset = END; offset >= ABORTED; offset--) {
+        (void)check_fetch(&s, offset, KAFKA_CORRUPT_MESSAGE);
+    }
+    SCENARIO_CHECK(check_fetch(&s, FIRST, KAFKA_NONE) == ABORTED, "the first record is missing");
+    SCENARIO_CHECK(epoch_end(&s) == -1, "a consumer is sent back");
+    SCENARIO_CHECK(trim(&s, machine, "2") != 0, "a trim to an offset discards later records");
+    SCENARIO_CHECK(trim(&s, machine, "end") == 0, "the trim fails");
+    if (run->seed / HISTORIES % 2 == 1) {
+        cluster_stage_power_cut(&s.stage, 0);
+    }
+    script_sleep(s.client, 2 * SETTLE_US);
+    SCENARIO_CHECK(script_replica(s.client, 0, TOPIC, 0)->replica.role.epoch > s.epoch + 1000,
+                   "offsets are assigned again without a forced recovery");
+    s.producer = (struct script_producer){.id = 1001, .topic = TOPIC};
+    check_write(&s, MARKER);
+    SCENARIO_CHECK(epoch_end(&s) == MARKER, "a consumer cannot detect the truncation");
+    cluster_stage_stop(&s.stage, 0);
+    (void)sim_node_restart(s.stage.brokers[0].machine);
+    start(&s);
+    check_write(&s, MARKER + 1);
     script_client_end(s.client);
 }

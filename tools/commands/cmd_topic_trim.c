@@ -3,6 +3,7 @@
  * WHY      Data that must be erased, or a full disk, cannot wait for retention.
  * FORMAT   START is the new log start offset, and DELETED its distance from the old one. A position outside the log is
  *          clamped to its start or end.
+ * CORRUPT  A log whose end is hidden by corruption refuses the planned offset. `--to end` then asks again without an offset.
  * FAILURE  Partitions fail independently, each with a line on standard error. The exit code shows whether all or some failed.
  */
 #include "tools/cli/cli_internal.h"
@@ -13,6 +14,8 @@
 #include "tools/cli/partition_list.h"
 
 #include <stdio.h>
+
+enum { TO_HIGH_WATERMARK = -1 };
 
 struct cut {
     struct bytes topic;
@@ -27,6 +30,7 @@ struct trimming {
     struct partition_list partitions;
     struct cut *cuts; /* grouped by topic */
     int32_t count;
+    bool is_retry; /* the requests are only for logs with a hidden end */
 };
 
 /* ---- the plan ---- */
@@ -57,6 +61,11 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
                            "deletion (which also enables retention) "
                            "with 'weir topic alter %.*s -c cleanup.policy=compact,delete'",
                            BYTES_ARG(topic));
+    }
+    if (error == KAFKA_CORRUPT_MESSAGE) {
+        why = BYTES(
+            "the log is corrupt from this position on\n"
+            "  restore its files, or delete all of its records with '--to end'");
     }
     return cli_fail_kafka(c, arena_format(c->arena, "%.*s[%d]", BYTES_ARG(topic), partition), error,
                           why);
@@ -129,6 +138,11 @@ static int confirm(const struct trimming *t)
 
 /* ---- deleting ---- */
 
+static bool has_hidden_end(const struct trimming *t, const struct cut *cut)
+{
+    return t->to.kind == CLI_POSITION_END && cut->error == KAFKA_CORRUPT_MESSAGE;
+}
+
 static struct delete_records_request_topics topics_of(const struct trimming *t, int32_t leader)
 {
     struct arena *arena = t->cli->arena;
@@ -138,7 +152,7 @@ static struct delete_records_request_topics topics_of(const struct trimming *t, 
 
     for (int32_t i = 0; i < t->count && topics.len > 0; i++) {
         const struct cut *cut = &t->cuts[i];
-        if (cut->leader != leader) {
+        if (cut->leader != leader || (t->is_retry && !has_hidden_end(t, cut))) {
             continue;
         }
         struct delete_records_request_topic *last = len == 0 ? NULL : &topics.at[len - 1];
@@ -152,7 +166,7 @@ static struct delete_records_request_topics topics_of(const struct trimming *t, 
             last->partitions.len = 0;
         }
         last->partitions.at[last->partitions.len++] = (struct delete_records_request_partition){
-            .partition_index = cut->partition, .offset = cut->to};
+            .partition_index = cut->partition, .offset = t->is_retry ? TO_HIGH_WATERMARK : cut->to};
     }
     topics.len = len;
     return topics;
@@ -264,6 +278,12 @@ int command_topic_trim(struct cli *c)
     CLI_TRY(confirm(&t));
     for (int32_t i = 0; i < t.count; i++) {
         enum err e = is_leader_done(&t, i) ? OK : send_delete_records(&t, t.cuts[i].leader);
+        CLI_TRY(cli_check(c, e, "trim"));
+    }
+    t.is_retry = true;
+    for (int32_t i = 0; i < t.count; i++) {
+        enum err e =
+            has_hidden_end(&t, &t.cuts[i]) ? send_delete_records(&t, t.cuts[i].leader) : OK;
         CLI_TRY(cli_check(c, e, "trim"));
     }
     return print(&t, true);
