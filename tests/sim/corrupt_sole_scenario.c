@@ -6,8 +6,10 @@
 #include "storage/storage_internal.h"
 #include "tests/sim/command.h"
 #include "tests/sim/script_transactions.h"
+#include "tests/sim/takeover_stage.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define TOPIC "sole"
 
@@ -27,7 +29,8 @@ struct sole {
     struct cluster_stage stage;
     struct script_client *client;
     struct script_producer producer;
-    int32_t epoch; /* the leader epoch of the records */
+    int32_t epoch;   /* the leader epoch of the records */
+    bool keeps_vote; /* the broker loses power, so its journal has the term and vote */
 };
 
 static struct script_ack produce(struct sole *s)
@@ -98,7 +101,11 @@ static void restart_with_damage(struct sole *s, int64_t offset, uint64_t positio
 
     plog_dir(log, dir);
     segment_path(dir, &plog_last_segment(log)->name, ".log", path);
-    cluster_stage_stop(&s->stage, 0);
+    if (s->keeps_vote) {
+        takeover_power_off(&s->stage, 0);
+    } else {
+        cluster_stage_stop(&s->stage, 0);
+    }
     buf_init(&content, FILE_BYTES_MAX);
     ASSERT(sim_disk_peek(disk, path, &content) == OK);
     struct bytes rest = buf_view(&content);
@@ -209,5 +216,30 @@ SCENARIO(a_corrupt_sole_replica_shows_no_shorter_log_until_it_is_trimmed, SIM_FE
     (void)sim_node_restart(s.stage.brokers[0].machine);
     start(&s);
     check_write(&s, MARKER + 1);
+    script_client_end(s.client);
+}
+
+SCENARIO(a_corrupt_sole_replica_without_a_leader_gets_advice_that_works, SIM_FEW_SEEDS)
+{
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    struct sole s;
+
+    if (run->seed % HISTORIES == NEVER_MOVED) {
+        return; /* it has no vote, and keeps serving */
+    }
+    begin(&s, run);
+    s.keeps_vote = true;
+    cluster_stage_power_cut(&s.stage, 0); /* moves the records out of the journal */
+    script_sleep(s.client, SETTLE_US);
+    restart_with_damage(&s, MARKER, AT_MAGIC);
+    const char *out = command_run(&how, "cluster health -b 10.0.0.1").out;
+
+    SCENARIO_CHECK(strstr(out, "without a leader") != NULL && strstr(out, "trim") == NULL,
+                   "wrong advice: %s", out);
+    SCENARIO_CHECK(command_run(&how, "partition recover --yes -b 10.0.0.1").status == 0,
+                   "the recovery fails");
+    script_sleep(s.client, SETTLE_US);
+    s.producer = (struct script_producer){.id = 1001, .topic = TOPIC};
+    check_write(&s, MARKER);
     script_client_end(s.client);
 }

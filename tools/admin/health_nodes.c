@@ -128,7 +128,15 @@ static void check_disk(struct findings *f, const struct cluster_node *n)
 /* ---- replicas on a node ---- */
 
 /* The kind of partition, which determines the advice for corruption. */
-enum kind { ANY_KIND, REPLICATED, ONLY_QUEUE_STATE, ONLY_INTERNAL, ONLY_COPY };
+enum kind {
+    ANY_KIND,
+    REPLICATED,
+    LEADERLESS,
+    ONLY_IN_SYNC,
+    ONLY_QUEUE_STATE,
+    ONLY_INTERNAL,
+    ONLY_COPY
+};
 
 #define MISSING      "missing"
 #define INCONSISTENT "inconsistent"
@@ -141,6 +149,15 @@ static const struct fault {
 } faults[] = {
     {"corrupt", REPLICATED, "has corrupt data that is not repaired yet",
      "it is repaired from another replica, so keep the others running"},
+    {"corrupt", LEADERLESS, "has corrupt data of partitions without a leader",
+     "a repair needs a leader, so start any missing nodes. If corruption hides the end of the log "
+     "on a majority of the replicas, the partition stays offline: save their folders, then run "
+     "'weir partition recover', which first shows what may be lost"},
+    {"corrupt", ONLY_IN_SYNC, "has corrupt data and no other replica in sync",
+     "start any missing nodes, which may repair it. If no replica has these records, the others "
+     "cannot catch up until you delete all records of the partition with "
+     "'weir topic trim TOPIC -p PARTITION --to end' (not if the topic is internal or only "
+     "compacted)"},
     {"corrupt", ONLY_QUEUE_STATE, "has corrupt queue state and no other replica",
      "restore the files that the node's log names, or discard the state with 'weir topic trim "
      "__share_group_state -p PARTITION --to end'. Its queues then start again at their oldest "
@@ -170,15 +187,17 @@ static const struct fault {
      "disk"},
 };
 
-static enum kind kind_of(const struct cluster_nodes *n, struct bytes topic, int32_t partition)
+static enum kind kind_of(const struct cluster_nodes *n, int32_t node, struct bytes topic,
+                         int32_t partition)
 {
     const struct metadata_response_topic *t = cluster_topic_find(n, topic);
+    const struct metadata_response_partition *p = cluster_partition_find(n, topic, partition);
 
-    for (int32_t i = 0; t != NULL && i < t->partitions.len; i++) {
-        if (t->partitions.at[i].partition_index == partition &&
-            t->partitions.at[i].replica_nodes.len > 1) {
-            return REPLICATED;
-        }
+    if (p != NULL && p->leader_id < 0) {
+        return LEADERLESS;
+    }
+    if (p != NULL && p->replica_nodes.len > 1) {
+        return p->leader_id == node && p->isr_nodes.len == 1 ? ONLY_IN_SYNC : REPLICATED;
     }
     if (t == NULL && n->count > 1) {
         return REPLICATED;
@@ -203,7 +222,7 @@ static void report_fault(struct findings *f, const struct cluster_nodes *n, int3
             int32_t partition = t->partitions.at[k].partition_index;
 
             if (bytes_equal(t->partitions.at[k].weir_fault, bytes_of(fault->name)) &&
-                (fault->kind == ANY_KIND || fault->kind == kind_of(n, t->name, partition))) {
+                (fault->kind == ANY_KIND || fault->kind == kind_of(n, node, t->name, partition))) {
                 health_problem_add(arena, &found, t->name, partition);
             }
         }
