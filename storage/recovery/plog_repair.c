@@ -35,6 +35,8 @@ struct repairing {
     bool header_rebuilt; /* the segment header was rewritten */
     /* The peer's copy, owned by the job; null if the job only locates the corruption. */
     struct bytes entries;
+    struct bytes
+        present; /* while they are compared: the file from `place` on, as far as it could be read */
 };
 
 /* ---- on a helper ---- */
@@ -93,15 +95,28 @@ static enum err look_for_damage(struct repairing *m)
     return e == ERR_NOMEM ? e : m->place.exact ? OK : ERR_NOT_FOUND;
 }
 
+/* Returns the header's length. It reads the file only if `present` lacks the header, as after an unreadable sector. */
+static size_t read_header(const struct repairing *m, int file, uint64_t position,
+                          uint8_t header[BATCH_HEADER_BYTES])
+{
+    const uint64_t at = position - m->place.position;
+    size_t got = 0;
+
+    if (at + BATCH_HEADER_BYTES <= m->present.len) {
+        memcpy(header, m->present.at + at, BATCH_HEADER_BYTES);
+        return BATCH_HEADER_BYTES;
+    }
+    return env_read(m->job.env, file, header, BATCH_HEADER_BYTES, position, &got) == OK ? got : 0;
+}
+
 /* True if the file has this batch at this position. Comparing the headers is enough, because they contain the checksum. */
 static bool has_batch_at(const struct repairing *m, int file, uint64_t position,
                          const struct batch *b)
 {
     uint8_t header[BATCH_HEADER_BYTES];
-    size_t got = 0;
 
-    return env_read(m->job.env, file, header, sizeof(header), position, &got) == OK &&
-           got == sizeof(header) && memcmp(header, b->bytes.at, sizeof(header)) == 0;
+    return read_header(m, file, position, header) == sizeof(header) &&
+           memcmp(header, b->bytes.at, sizeof(header)) == 0;
 }
 
 /* True if a batch with this offset begins at this position of the file. */
@@ -109,10 +124,9 @@ static bool has_offset_at(const struct repairing *m, int file, uint64_t position
 {
     uint8_t header[BATCH_HEADER_BYTES];
     struct batch_header h;
-    size_t got = 0;
+    const size_t got = read_header(m, file, position, header);
 
-    return env_read(m->job.env, file, header, sizeof(header), position, &got) == OK &&
-           batch_header_read((struct bytes){header, got}, &h) == OK && h.base_offset == offset;
+    return batch_header_read((struct bytes){header, got}, &h) == OK && h.base_offset == offset;
 }
 
 /* The segment header to write before the entries, if the corruption is at position 0. */
@@ -207,7 +221,15 @@ static void repair_work(struct store_job *j)
     }
     j->err = env_open(j->env, m->path, ENV_OPEN_WRITE, &file);
     if (j->err == OK) {
+        const size_t len = header_before(m).len + m->entries.len + BATCH_HEADER_BYTES;
+        uint8_t *memory = mem_alloc(len);
+        size_t got = 0;
+
+        if (memory != NULL && env_read(j->env, file, memory, len, m->place.position, &got) == OK) {
+            m->present = (struct bytes){memory, got};
+        }
         j->err = write_over(m, file);
+        mem_free(memory);
         (void)env_close(j->env, file);
     }
 }

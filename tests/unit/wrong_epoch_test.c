@@ -178,6 +178,27 @@ TEST(an_internal_entry_with_a_corrupt_epoch_is_found_and_repaired)
     }
 }
 
+/* A copy has thousands of entries. With one read for each, a slow disk would take minutes. */
+TEST(a_repair_compares_its_entries_with_one_read)
+{
+    struct stage s;
+
+    stage_init(&s, 2);
+    watch_damage(&s);
+    flip(&s, 1, BATCH_HEADER_BYTES);
+    scrub_suspect(plog_segment_of(log_of(&s), 0));
+    run(&s);
+    sim_disk_fault_add(sim_node_disk(s.host->node),
+                       &(struct sim_disk_fault){.op = SIM_DISK_READ,
+                                                .path_part = ".log",
+                                                .nth = 2,
+                                                .slow_us = 2 * (uint64_t)VERIFY_US});
+    CHECK_OK(repair(&s, 1));
+    run(&s);
+    run(&s);
+    stage_deinit(&s);
+}
+
 /* Startup skips the corrupt range, and so misplaces the internal entry in it. Only a rebuild corrects the log's state. */
 TEST(a_repair_fails_if_the_state_in_memory_is_what_is_wrong)
 {
