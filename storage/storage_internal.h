@@ -260,6 +260,7 @@ struct plog {
     bool note_lost;              /* plog_note_lost() */
     bool end_lost, ends_at_loss; /* plog_end_was_lost(); plog_lost_epoch() */
     bool owes_lost_end;          /* plog_save_lost_end() waits for disk space */
+    bool is_saving_lost_end;     /* its retry is running */
     bool file_lost;              /* plog_file_was_lost() */
     bool folder_lost;            /* storage/recovery/witness.h */
     bool blind;                  /* it failed while it was opened: what it holds is not known */

@@ -47,5 +47,5 @@ void deferred_forget(struct plog *l);
 void deferred_run(struct store *s);
 /* Returns when deferred_run() or lost_ends_run() next has work, or UINT64_MAX for never. */
 uint64_t deferred_deadline_us(const struct store *s);
-/* lost_end_file.c: call once per turn of the event loop. Retries plog_save_lost_end() where it found no space, and then blocks. */
+/* lost_end_file.c: call once per turn of the event loop. Retries plog_save_lost_end() where it found no space. */
 void lost_ends_run(struct store *s);

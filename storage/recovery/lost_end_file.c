@@ -7,8 +7,10 @@
  */
 #include "base/crc32c.h"
 #include "base/durable_file.h"
+#include "base/mem.h"
 #include "protocol/wire.h"
 #include "storage/journal/sync_set.h"
+#include "storage/plog_task.h"
 #include "storage/recovery/opening.h"
 
 #define REPLACED BYTES("replaced\n")
@@ -58,15 +60,20 @@ static enum err load(const struct opening *o, bool *is_new)
     return OK;
 }
 
-static enum err save(const struct plog *l, const char *dir)
+static void encode(const struct plog *l, uint8_t at[FILE_BYTES])
 {
-    uint8_t at[FILE_BYTES];
-
     wire_store_u32(at, VERSION);
     wire_store_u64(at + OFFSET_AT, (uint64_t)l->end.offset);
     wire_store_u64(at + DELTA_AT, (uint64_t)l->end.delta);
     wire_store_u32(at + EPOCH_AT, (uint32_t)l->lost_epoch);
     wire_store_u32(at + CRC_AT, checksum(at));
+}
+
+static enum err save(const struct plog *l, const char *dir)
+{
+    uint8_t at[FILE_BYTES];
+
+    encode(l, at);
     return small_file_write(l->store->env, dir, LOST_END_FILE, (struct bytes){at, sizeof(at)});
 }
 
@@ -120,10 +127,8 @@ static enum err save_with_folder(struct plog *l)
     return e;
 }
 
-static void try_to_save(struct plog *l)
+static void note_result(struct plog *l, enum err e)
 {
-    const enum err e = save_with_folder(l);
-
     l->owes_lost_end = e != OK && store_refusal_of(e) == ERR_NOSPACE;
     if (l->owes_lost_end) {
         l->store->deferred.lost_ends_due_us = env_now_us(l->store->env) + RETRY_US;
@@ -136,25 +141,77 @@ void plog_save_lost_end(struct plog *l, int32_t epoch)
 {
     l->end_lost = l->ends_at_loss = true;
     l->lost_epoch = MAX(l->lost_epoch, epoch);
-    try_to_save(l);
+    note_result(l, save_with_folder(l));
 }
 
-/* Saves one log in each turn, because that blocks the core. */
+/* ---- retries ---- */
+
+struct saving {
+    struct plog_task task;
+    struct plog *log;
+    uint8_t content[FILE_BYTES];
+};
+
+static enum err save_on_helper(struct plog_task *t, struct env *env, const char *dir)
+{
+    const struct saving *x = CONTAINER_OF(t, struct saving, task);
+
+    TRY(small_file_write(env, dir, LOST_END_FILE, (struct bytes){x->content, FILE_BYTES}));
+    return plog_task_sync_names(env, dir);
+}
+
+static void end_retry(struct plog *l, enum err e)
+{
+    note_result(l, e);
+    if (!l->owes_lost_end) {
+        plog_tell(l, l->failure);
+    }
+}
+
+static void saved(struct plog_task *t, enum err e)
+{
+    struct saving *x = CONTAINER_OF(t, struct saving, task);
+    struct plog *l = x->log;
+
+    mem_free(x);
+    l->is_saving_lost_end = false;
+    if (e != ERR_CLOSED && !l->gone && l->failure == OK) {
+        end_retry(l, e == OK ? OK : fail(e, "cannot save the lost end of a log"));
+    }
+}
+
+static void start_retry(struct plog *l)
+{
+    struct saving *x = mem_zalloc(1, sizeof(*x));
+
+    if (x != NULL) {
+        *x = (struct saving){.task = {save_on_helper, saved}, .log = l};
+        encode(l, x->content);
+        l->is_saving_lost_end = plog_task_start_writing(l, &x->task) == OK;
+    }
+    if (!l->is_saving_lost_end) {
+        mem_free(x);
+        l->store->deferred.lost_ends_due_us = l->store->now_us + RETRY_US;
+    }
+}
+
 void lost_ends_run(struct store *s)
 {
     if (s->deferred.lost_ends_due_us > s->now_us) {
         return;
     }
+    s->deferred.lost_ends_due_us = UINT64_MAX;
     list_for_each (&s->logs, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, link);
 
-        if (l->owes_lost_end && !l->gone && l->failure == OK) {
-            try_to_save(l);
-            if (!l->owes_lost_end) {
-                plog_tell(l, l->failure);
-            }
+        if (!l->owes_lost_end || l->is_saving_lost_end || l->gone || l->failure != OK) {
+            continue;
+        }
+        if (s->inline_jobs) { /* the owner's callback may change the list, so the next turn continues */
+            s->deferred.lost_ends_due_us = s->now_us;
+            end_retry(l, save_with_folder(l));
             return;
         }
+        start_retry(l);
     }
-    s->deferred.lost_ends_due_us = UINT64_MAX;
 }

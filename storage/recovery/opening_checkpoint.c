@@ -27,7 +27,7 @@ static enum err remove_checkpoint(const struct opening *o)
     return e == OK || e == ERR_NOT_FOUND ? sync_once(env_sync_dir(o->env, o->dir)) : e;
 }
 
-/* The owner of such a log may call plog_save_lost_end(), whose retries block the core. So the opening waits for disk space. */
+/* The owner of such a log may call plog_save_lost_end(), and could not use the log until that succeeds. So the opening waits for disk space. */
 static enum err check_room_for_loss(const struct opening *o)
 {
     enum { FILES = 3 }; /* the topic's directory, the log's directory and the file */

@@ -379,6 +379,24 @@ TEST(a_log_whose_folder_is_lost_is_deferred_until_the_loss_can_be_saved)
     sim_free(m.sim);
 }
 
+/* Like retry(), but as a running core does it. Returns how many jobs that needed. */
+static int retry_on_helpers(const struct many *m)
+{
+    struct env_event events[2];
+    int jobs = 0;
+
+    m->store->inline_jobs = false;
+    m->store->now_us = MAX(m->store->now_us, env_now_us(m->env)) + 10 * (uint64_t)RETRY_US;
+    for (int i = 0; i < 10; i++) {
+        store_commit(m->store, m->store->now_us);
+        sim_run_for(m->sim, US_PER_S);
+        for (int n = env_poll(m->env, m->poller, events, COUNT_OF(events), 0); n > 0; n--) {
+            jobs += store_job_done(m->store, events[n - 1].tag);
+        }
+    }
+    return jobs;
+}
+
 /* The space that the opening has measured can be gone when the owner saves the loss. */
 TEST(a_lost_end_that_finds_no_space_is_saved_later)
 {
@@ -397,8 +415,10 @@ TEST(a_lost_end_that_finds_no_space_is_saved_later)
     retry(&m);
     CHECK_EQ(plog_state(m.logs[FAILING]), ERR_NOSPACE);
     CHECK_ERR(plog_note_set(m.logs[FAILING], BYTES("vote"), &ticket), ERR_NOSPACE);
+    CHECK(retry_on_helpers(&m) > 0);
+    CHECK_EQ(plog_state(m.logs[FAILING]), ERR_NOSPACE);
     sim_disk_faults_clear(sim_node_disk(m.node));
-    retry(&m);
+    CHECK(retry_on_helpers(&m) > 0);
     CHECK_OK(plog_state(m.logs[FAILING]));
     end_process(&m, true);
     CHECK_OK(start(&m));
