@@ -299,6 +299,7 @@ void script_create(struct script_client *c, const struct script_topic *t)
 static void set_config(struct script_client *c, int broker, const char *topic, const char *name,
                        const char *value)
 {
+    enum { ATTEMPTS_MAX = 3 };
     struct incremental_alter_configs_request rq;
     struct incremental_alter_configs_response rs;
 
@@ -311,9 +312,15 @@ static void set_config(struct script_client *c, int broker, const char *topic, c
     to->configs = incremental_alter_configs_request_configs_new(c->arena, 1);
     to->configs.at[0].name = bytes_of(name);
     to->configs.at[0].value = bytes_of(value);
-    SCENARIO_CHECK(script_call(c, broker, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs) &&
-                       rs.responses.at[0].error_code == KAFKA_NONE,
-                   "%s is not set on broker %d", name, broker);
+    enum kafka_error error = KAFKA_NOT_CONTROLLER;
+
+    /* An fsync that was delayed before the faults stopped can still cause a controller failover. */
+    for (int i = 0; i < ATTEMPTS_MAX && error == KAFKA_NOT_CONTROLLER; i++) {
+        error = script_call(c, broker, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs)
+                    ? rs.responses.at[0].error_code
+                    : KAFKA_NETWORK_EXCEPTION;
+    }
+    SCENARIO_CHECK(error == KAFKA_NONE, "%s is not set on broker %d: error %d", name, broker, error);
 }
 
 void script_set_broker_config(struct script_client *c, int broker, const char *name,
