@@ -17,7 +17,7 @@ void backup_take(struct estate *e)
     const bool is_rolling = s->stage.count > 1 && draw_option(e->run, "rolling_backup", 30);
     const bool stops = !draw_option(e->run, "snapshots", 50);
 
-    e->backup = (struct backup){s, model_mark(e), is_rolling};
+    e->backup = (struct backup){.of = s, .mark = model_mark(e), .is_rolling = is_rolling};
     for (int i = 0; i < s->stage.count; i++) {
         if (stops) {
             site_shut_down(s, is_rolling ? i : SITE_ALL);

@@ -26,6 +26,7 @@ bool run_new_addresses(struct estate *e)
     model_move(e, old, moved);
     e->primary = moved;
     e->backup.of = e->backup.of == old ? moved : NULL;
+    e->backup.has_old_addresses = true;
     site_power_on(moved, SITE_ALL);
     if (copies_files && is_tiered) {
         shell_step(e, moved, "remote reclaim --all");
