@@ -66,6 +66,10 @@ static void act(struct world *w, void *state)
         bucket_write(r->copy, bucket_key_at(live, i), bucket_read(live, bucket_key_at(live, i)));
     }
     for (size_t t = 0; t < COUNT_OF(topics); t++) {
+        if (strcmp(topics[t], MIRROR_TOPIC) == 0) {
+            r->local_starts[t] =
+                0; /* a failback may have moved the start back since the last copy */
+        }
         for (int broker = 0; broker < w->cluster.count; broker++) {
             const struct partition *p = script_replica(w->admin, broker, topics[t], 0);
 
