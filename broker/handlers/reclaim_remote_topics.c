@@ -86,11 +86,11 @@ static bool choose_topics(struct reclaim *r)
     if (r->out->topics.len == 0 && image_backup(rq->image).state != BACKUP_OFF &&
         (image_backup(rq->image).is_copy || store_access(rq->core) == STORE_MOVED_COPY)) {
         r->out->error_code = KAFKA_POLICY_VIOLATION;
-        r->out->error_message =
-            arena_format(rq->arena, "This copy has no tiered topics. If the original is gone, %s.",
-                         image_backup(rq->image).is_copy
-                             ? "run 'weir backup enable'"
-                             : "stop all nodes and run 'weir cluster restore' on each");
+        r->out->error_message = arena_format(
+            rq->arena, "This copy has no tiered topics. If the original is gone, %s.",
+            image_backup(rq->image).is_copy ? "run 'weir backup enable'"
+                                            : "start all its brokers, a lost one with an empty "
+                                              "directory, and run 'weir backup enable'");
         return false;
     }
     return !rq->arena->exhausted;
