@@ -551,7 +551,7 @@ static bool must_roll(const struct plog *l, const struct appending *a)
     if (g != NULL && a->copy && a->time_ms - g->summary.append_ms > l->settings.segment_ms / 2) {
         return true;
     }
-    return g == NULL || g->sealed ||
+    return g == NULL || g->sealed || g->reported || /* readers cannot get past a corrupt header */
            g->summary.bytes + a->batches.len > (uint64_t)MAX(l->settings.segment_bytes, 0) ||
            a->time_ms - g->summary.created_ms > l->settings.segment_ms;
 }
