@@ -24,7 +24,7 @@ static int64_t compaction_of(const struct partition *p)
 
 static bool is_available(const struct log_copy *k, const struct partition *p)
 {
-    return p != NULL && !p->deleted && p->replica.role.serving && plog_is_known(p->log) &&
+    return p != NULL && !p->deleted && p->replica.role.serving && partition_end_is_known(p) &&
            !p->holds_writes && partition_log_start(p) != LOG_START_UNKNOWN &&
            image_version(p->core->image) >= k->metadata_version &&
            (k->phase == COPY_BEGINNING || p->replica.role.epoch == k->leader_epoch);

@@ -239,11 +239,15 @@ static void listing_at_owner(struct partition_op *op, struct partition *p)
     struct offset_listing *l = CONTAINER_OF(op, struct offset_listing, op);
 
     l->error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER
-                         : partition_check_epoch(p, l->in->current_leader_epoch);
+                         : partition_check_leader(p, l->in->current_leader_epoch);
     if (p != NULL && (image_is_restoring_topic(p->core->image, p->key.topic_id) ||
                       (l->needs_writable &&
                        !mirror_is_writable(image_mirror(p->core->image, p->key.topic_id))))) {
         l->error = KAFKA_LEADER_NOT_AVAILABLE;
+    }
+    if (l->error == KAFKA_NONE && !partition_end_is_known(p) && l->in->timestamp != AT_EARLIEST &&
+        l->in->timestamp != AT_EARLIEST_LOCAL) {
+        l->error = KAFKA_CORRUPT_MESSAGE;
     }
     if (l->error != KAFKA_NONE) {
         partition_op_finish(op);

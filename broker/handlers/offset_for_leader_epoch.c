@@ -35,7 +35,7 @@ static void epoch_at_owner(struct partition_op *op, struct partition *p)
     struct asking *a = CONTAINER_OF(op, struct asking, op);
 
     a->error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER
-                         : partition_check_epoch(p, a->in->current_leader_epoch);
+                         : partition_check_leader(p, a->in->current_leader_epoch);
     if (a->error == KAFKA_NONE &&
         !partition_epoch_end(p, a->in->leader_epoch, &a->epoch, &a->end_offset)) {
         a->error = KAFKA_LEADER_NOT_AVAILABLE;
@@ -43,8 +43,7 @@ static void epoch_at_owner(struct partition_op *op, struct partition *p)
         a->end_offset = -1;
     }
     /* Corruption hides the real end, and a consumer would take the readable one for a truncation. */
-    if (a->error == KAFKA_NONE && plog_state(p->log) == ERR_CORRUPT &&
-        a->end_offset == plog_end(p->log)) {
+    if (a->error == KAFKA_NONE && !partition_end_is_known(p) && a->end_offset == plog_end(p->log)) {
         a->error = KAFKA_STORAGE_ERROR;
         a->epoch = -1;
         a->end_offset = -1;

@@ -39,7 +39,7 @@ static bool visit(struct core *on, struct core_collect *collect)
         }
         const struct partition *p = partition_find(on, &topic->id, l->partition++);
 
-        if (p == NULL || !p->replica.role.serving || !plog_is_known(p->log)) {
+        if (p == NULL || !p->replica.role.serving || !partition_end_is_known(p)) {
             continue;
         }
         if (out->rewritten_ends.len > 0) {

@@ -235,7 +235,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
         metrics_queues_gather(t, p);
         metrics_mirrors_gather(t, p);
     }
-    if (p != NULL && t->ranges != NULL && plog_is_known(p->log)) {
+    if (p != NULL && t->ranges != NULL && partition_end_is_known(p)) {
         t->ranges[t->topic][t->partition] =
             (struct metrics_range){partition_log_start(p), partition_high_watermark(p)};
     }

@@ -127,6 +127,10 @@ static void finish_visit(struct fetch_part *part)
 {
     if (part->error != KAFKA_NONE) {
         part->high_watermark = part->last_stable = part->log_start = -1;
+    } else if (part->is_end_hidden) {
+        /* A consumer must fetch again and get the error, instead of concluding that it has read everything. */
+        part->high_watermark++;
+        part->last_stable++;
     }
     partition_op_finish(&part->op);
 }
@@ -278,7 +282,7 @@ static enum kafka_error look(struct fetch_part *part, struct partition *p)
         return look_at_follower(part, p);
     }
 
-    enum kafka_error error = partition_check_epoch(p, part->current_leader_epoch);
+    enum kafka_error error = partition_check_leader(p, part->current_leader_epoch);
 
     if (error != KAFKA_NONE) {
         return error;
@@ -286,7 +290,7 @@ static enum kafka_error look(struct fetch_part *part, struct partition *p)
     if (p->holds_writes) {
         return KAFKA_OFFSET_NOT_AVAILABLE;
     }
-    if (plog_state(p->log) == ERR_CORRUPT && part->offset >= MAX(end_for(part), part->log_start)) {
+    if (!partition_end_is_known(p) && part->offset >= MAX(end_for(part), part->log_start)) {
         return KAFKA_CORRUPT_MESSAGE; /* the log continues, but nothing says how far */
     }
     if (part->offset < MAX(part->log_start, 0) || part->offset > plog_end(p->log)) {
@@ -339,6 +343,7 @@ static void answer(struct fetch_part *part, struct partition *p)
 {
     tail_watches_publish(p); /* no later answer may show less than this one */
     part->is_from_leader = p->replica.role.serving;
+    part->is_end_hidden = !partition_end_is_known(p);
     part->near = -1;
     part->diverging_epoch = -1;
     part->diverging_end = -1;

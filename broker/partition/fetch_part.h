@@ -62,6 +62,7 @@ struct fetch_part {
     bool ended_wait;     /* the visit took it out of its wait */
     bool changed;        /* woken: not because of bytes */
     uint64_t gained;     /* woken: new bytes */
+    bool is_end_hidden;  /* set by a visit: the ends in the answer are only lower bounds */
 
     /* For tail_watch.h. Only the fetch's core uses these, except that a visit sets is_from_leader. */
     bool is_from_leader;

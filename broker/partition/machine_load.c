@@ -322,6 +322,20 @@ static void load_step(struct machine *m)
     }
 }
 
+static enum err create_state(struct machine *m)
+{
+    const struct partition *p = m->partition;
+
+    if (!plog_is_known(p->log)) {
+        return fail(ERR_IO, "its log could not be opened at startup; %s",
+                    plog_is_deferred(p->log) ? "free disk space" : "restart the broker");
+    }
+    if (!partition_end_is_known(p)) {
+        return fail(ERR_CORRUPT, "corruption hides the end of its log; run 'weir cluster health'");
+    }
+    return m->kind->create(m, &m->state);
+}
+
 static void load_begin(struct machine *m)
 {
     forget_state(m);
@@ -346,11 +360,8 @@ static void load_begin(struct machine *m)
     m->copy_count = image_copy_count(m->core->image);
     m->next_offset = plog_start(m->partition->log);
     m->end_offset = plog_end(m->partition->log);
-    enum err e =
-        plog_is_known(m->partition->log)
-            ? m->kind->create(m, &m->state)
-            : fail(ERR_IO, "its log could not be opened at startup; %s",
-                   plog_is_deferred(m->partition->log) ? "free disk space" : "restart the broker");
+    enum err e = create_state(m);
+
     if (e != OK) {
         load_failed(m, e);
         return;

@@ -152,10 +152,14 @@ bool partition_may_have_lost_marker(const struct partition *p, int64_t producer_
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
                                        struct producer_fence was);
 
-/* NOT_LEADER_OR_FOLLOWER when another replica leads. FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH when a client says another epoch than ours; -1: says none.
- * KAFKA_STORAGE_ERROR when it is not known what the log holds. */
+/* False if the log could not be opened, or if corruption hides its end. The high watermark is then only a lower bound. */
+bool partition_end_is_known(const struct partition *p);
+/* Returns NOT_LEADER_OR_FOLLOWER if this replica does not lead, and FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH if the client has another
+ * epoch (-1 matches any). Returns KAFKA_STORAGE_ERROR unless partition_end_is_known(). */
 enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch);
-/* The same for a consumer that may read from any replica: one that follows is right, too. */
+/* Like partition_check_epoch(), but accepts a hidden end, so that the records before it can be read. The caller must not report that end. */
+enum kafka_error partition_check_leader(const struct partition *p, int32_t current_leader_epoch);
+/* Like partition_check_leader(), but also accepts a follower. */
 enum kafka_error partition_check_reader(const struct partition *p, int32_t current_leader_epoch);
 /* Where `epoch` ends (KIP-101), as Kafka answers: *end_offset -1 when that is not known. Returns false if the epoch ended
  * before the local log and the remote log is unknown at present. */

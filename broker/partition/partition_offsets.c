@@ -100,11 +100,23 @@ enum kafka_error partition_check_reader(const struct partition *p, int32_t curre
                                                         : KAFKA_UNKNOWN_LEADER_EPOCH;
 }
 
-enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch)
+enum kafka_error partition_check_leader(const struct partition *p, int32_t current_leader_epoch)
 {
     return plog_is_known(p->log) && (!p->replica.role.serving || partition_holds_lost_end(p))
                ? KAFKA_NOT_LEADER_OR_FOLLOWER
                : partition_check_reader(p, current_leader_epoch);
+}
+
+bool partition_end_is_known(const struct partition *p)
+{
+    return plog_is_known(p->log) && plog_state(p->log) != ERR_CORRUPT;
+}
+
+enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch)
+{
+    const enum kafka_error error = partition_check_leader(p, current_leader_epoch);
+
+    return error != KAFKA_NONE || partition_end_is_known(p) ? error : KAFKA_STORAGE_ERROR;
 }
 
 static bool find_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,

@@ -139,6 +139,8 @@ void tiered_session_resume(struct tiered_log *t)
         t->may_be_old = false;
         tiered_session_reconcile(t);
     } else if (e != ERR_AGAIN && e != ERR_LIMIT) {
-        tiered_log_report(t, WORK_LOAD, "continue after the uploaded records", err_text(e));
+        tiered_log_report(t, WORK_LOAD, "continue after the uploaded records",
+                          partition_end_is_known(p) ? err_text(e)
+                                                    : "corruption hides the end of the local log");
     }
 }

@@ -20,7 +20,8 @@ enum { TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
 static bool passes(enum kafka_error e)
 {
     return e != KAFKA_NONE && e != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
-           e != KAFKA_UNKNOWN_TOPIC_ID && kafka_error_info(e)->retriable;
+           e != KAFKA_UNKNOWN_TOPIC_ID && e != KAFKA_CORRUPT_MESSAGE &&
+           kafka_error_info(e)->retriable;
 }
 
 static bool is_settling(const struct metadata_response *m)

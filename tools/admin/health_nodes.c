@@ -148,7 +148,8 @@ static const struct fault {
     const char *what, *advice;
 } faults[] = {
     {"corrupt", REPLICATED, "has corrupt data that is not repaired yet",
-     "it is repaired from another replica, so keep the others running"},
+     "it is repaired from another replica, so keep the others running. If all replicas report "
+     "the same partition for minutes, none may have these records: see docs/recovery.md"},
     {"corrupt", LEADERLESS, "has corrupt data of partitions without a leader",
      "a repair needs a leader, so start any missing nodes. If corruption hides the end of the log "
      "on a majority of the replicas, the partition stays offline: save their folders, then run "

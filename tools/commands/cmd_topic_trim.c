@@ -3,7 +3,7 @@
  * WHY      Data that must be erased, or a full disk, cannot wait for retention.
  * FORMAT   START is the new log start offset, and DELETED its distance from the old one. A position outside the log is
  *          clamped to its start or end.
- * CORRUPT  A log whose end is hidden by corruption refuses the planned offset. `--to end` then asks again without an offset.
+ * CORRUPT  A log whose end is hidden by corruption reports no end offset. Only `--to end` trims it, and the plan has no START for it.
  * FAILURE  Partitions fail independently, each with a line on standard error. The exit code shows whether all or some failed.
  */
 #include "tools/cli/cli_internal.h"
@@ -30,7 +30,6 @@ struct trimming {
     struct partition_list partitions;
     struct cut *cuts; /* grouped by topic */
     int32_t count;
-    bool is_retry; /* the requests are only for logs with a hidden end */
 };
 
 /* ---- the plan ---- */
@@ -64,7 +63,7 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
     }
     if (error == KAFKA_CORRUPT_MESSAGE) {
         why = BYTES(
-            "the log is corrupt from this position on\n"
+            "corruption hides the end of the log\n"
             "  restore its files, or delete all of its records with '--to end'");
     }
     return cli_fail_kafka(c, arena_format(c->arena, "%.*s[%d]", BYTES_ARG(topic), partition), error,
@@ -86,8 +85,11 @@ static int plan_topic(struct trimming *t, const struct metadata_response_topic *
         if (!partition_list_has(&t->partitions, starts[i].partition)) {
             continue;
         }
-        enum kafka_error error = ends[i].error != KAFKA_NONE ? ends[i].error : starts[i].error;
-        error = error != KAFKA_NONE ? error : times[i].error;
+        const bool is_hidden =
+            t->to.kind == CLI_POSITION_END && ends[i].error == KAFKA_CORRUPT_MESSAGE;
+        enum kafka_error error = ends[i].error != KAFKA_NONE ? ends[i].error : times[i].error;
+
+        error = error == KAFKA_NONE || is_hidden ? starts[i].error : error;
         if (error != KAFKA_NONE) {
             return fail_partition(t->cli, topic->name, starts[i].partition, error);
         }
@@ -96,7 +98,9 @@ static int plan_topic(struct trimming *t, const struct metadata_response_topic *
             .partition = starts[i].partition,
             .leader = starts[i].leader,
             .start = starts[i].offset,
-            .to = position_resolve(&t->to, starts[i].offset, ends[i].offset, times[i].offset),
+            .to = is_hidden
+                      ? TO_HIGH_WATERMARK
+                      : position_resolve(&t->to, starts[i].offset, ends[i].offset, times[i].offset),
             .error = KAFKA_UNKNOWN_SERVER_ERROR}; /* kept if no response mentions the partition */
     }
     return CLI_OK;
@@ -129,6 +133,10 @@ static int confirm(const struct trimming *t)
     int64_t records = 0;
 
     for (int32_t i = 0; i < t->count; i++) {
+        if (t->cuts[i].to == TO_HIGH_WATERMARK) {
+            return cli_confirm(t->cli,
+                               "Permanently delete all records, also those that corruption hides");
+        }
         records += t->cuts[i].to - t->cuts[i].start;
     }
     (void)snprintf(question, sizeof(question), "Permanently delete up to %" PRId64 " record%s",
@@ -137,11 +145,6 @@ static int confirm(const struct trimming *t)
 }
 
 /* ---- deleting ---- */
-
-static bool has_hidden_end(const struct trimming *t, const struct cut *cut)
-{
-    return t->to.kind == CLI_POSITION_END && cut->error == KAFKA_CORRUPT_MESSAGE;
-}
 
 static struct delete_records_request_topics topics_of(const struct trimming *t, int32_t leader)
 {
@@ -152,7 +155,7 @@ static struct delete_records_request_topics topics_of(const struct trimming *t, 
 
     for (int32_t i = 0; i < t->count && topics.len > 0; i++) {
         const struct cut *cut = &t->cuts[i];
-        if (cut->leader != leader || (t->is_retry && !has_hidden_end(t, cut))) {
+        if (cut->leader != leader) {
             continue;
         }
         struct delete_records_request_topic *last = len == 0 ? NULL : &topics.at[len - 1];
@@ -166,7 +169,7 @@ static struct delete_records_request_topics topics_of(const struct trimming *t, 
             last->partitions.len = 0;
         }
         last->partitions.at[last->partitions.len++] = (struct delete_records_request_partition){
-            .partition_index = cut->partition, .offset = t->is_retry ? TO_HIGH_WATERMARK : cut->to};
+            .partition_index = cut->partition, .offset = cut->to};
     }
     topics.len = len;
     return topics;
@@ -237,13 +240,23 @@ static int print(struct trimming *t, bool done)
             exit = repeats_denial(t, i)
                        ? exit
                        : fail_partition(t->cli, cut->topic, cut->partition, cut->error);
+            if (cut->to == TO_HIGH_WATERMARK && !client_is_denial(cut->error)) {
+                cli_note(t->cli,
+                         "the corrupt end may already be discarded; repeat the command to delete "
+                         "the other records");
+            }
             failed++;
             continue;
         }
         cli_cell(table, cut->topic);
         cli_cell_number(table, cut->partition);
-        cli_cell_number(table, cut->to);
-        cli_cell_number(table, cut->to - cut->start);
+        if (cut->to == TO_HIGH_WATERMARK) {
+            cli_cell_none(table);
+            cli_cell_none(table);
+        } else {
+            cli_cell_number(table, cut->to);
+            cli_cell_number(table, cut->to - cut->start);
+        }
     }
     return cli_table_end_partly(table, t->count - failed, failed, exit);
 }
@@ -278,12 +291,6 @@ int command_topic_trim(struct cli *c)
     CLI_TRY(confirm(&t));
     for (int32_t i = 0; i < t.count; i++) {
         enum err e = is_leader_done(&t, i) ? OK : send_delete_records(&t, t.cuts[i].leader);
-        CLI_TRY(cli_check(c, e, "trim"));
-    }
-    t.is_retry = true;
-    for (int32_t i = 0; i < t.count; i++) {
-        enum err e =
-            has_hidden_end(&t, &t.cuts[i]) ? send_delete_records(&t, t.cuts[i].leader) : OK;
         CLI_TRY(cli_check(c, e, "trim"));
     }
     return print(&t, true);

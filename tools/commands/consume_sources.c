@@ -98,6 +98,12 @@ static bool has_unknown(const struct cluster_offset *answers, int32_t count)
     return false;
 }
 
+static bool needs_end(const struct consume *k)
+{
+    return (k->from.kind != CLI_POSITION_START && k->from.kind != CLI_POSITION_OFFSET) ||
+           (k->has_to && k->to.kind != CLI_POSITION_END && k->to.kind != CLI_POSITION_OFFSET);
+}
+
 /* Looks up one offset for each partition of the source, into k->scratch. */
 static int list_offsets(struct consume *k, struct consume_source *s, int64_t at, bool committed,
                         struct cluster_offset **out)
@@ -125,7 +131,9 @@ static int list_offsets(struct consume *k, struct consume_source *s, int64_t at,
     }
     CLI_TRY(cli_check(k->cli, e, "cannot list offsets"));
     for (int32_t i = 0; i < s->count; i++) {
-        if (q[i].error != KAFKA_NONE) {
+        if (q[i].error == KAFKA_CORRUPT_MESSAGE && at == CLUSTER_OFFSET_END && !needs_end(k)) {
+            q[i].offset = INT64_MAX; /* the end is hidden, so read until a fetch fails */
+        } else if (q[i].error != KAFKA_NONE) {
             return cli_fail_kafka(
                 k->cli, arena_format(&k->scratch, "%.*s[%d]", BYTES_ARG(s->topic), q[i].partition),
                 q[i].error, BYTES_NULL);
