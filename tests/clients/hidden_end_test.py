@@ -92,24 +92,24 @@ def records_after_known_corruption_stay_readable():
 
 def a_queue_keeps_its_position():
     def work(*options):
-        return attempt(node.at, "share", "work", "workers", "t", "--idle-timeout", "2s", *options, "--", "cat").stdout
+        return attempt(node.at, "share", "work", "workers", "t", "--idle-timeout", "2s", *options, "--", "cat")
 
     with Node() as node, tempfile.TemporaryDirectory() as copy:
         fill(node, "-c", "weir.queue=true")
         weir(node.at, "share", "create", "workers", "t")
-        assert f"r{RECORDS - 2}" in work("-n", str(RECORDS - 1))
+        assert f"r{RECORDS - 2}" in work("-n", str(RECORDS - 1)).stdout
         node.stop()
         log = folder(node, "t")
         shutil.copytree(log, copy, dirs_exist_ok=True)
         hide_end(log)
         node.start()
-        assert "r" not in work("--timeout", "2s")
+        assert "KAFKA_STORAGE_ERROR" in work("--timeout", "2").stderr
         node.stop()
         shutil.rmtree(log)
         shutil.copytree(copy, log)
         (log / "lost-end").touch()
         node.start()
-        assert until(work).split() == [f"r{RECORDS - 1}"]
+        assert until(lambda: work().stdout).split() == [f"r{RECORDS - 1}"]
 
 
 def a_coordinator_serves_no_older_state():
