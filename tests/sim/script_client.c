@@ -320,7 +320,8 @@ static void set_config(struct script_client *c, int broker, const char *topic, c
                     ? rs.responses.at[0].error_code
                     : KAFKA_NETWORK_EXCEPTION;
     }
-    SCENARIO_CHECK(error == KAFKA_NONE, "%s is not set on broker %d: error %d", name, broker, error);
+    SCENARIO_CHECK(error == KAFKA_NONE, "%s is not set on broker %d: error %d", name, broker,
+                   error);
 }
 
 void script_set_broker_config(struct script_client *c, int broker, const char *name,
