@@ -5,6 +5,7 @@
 #include "tests/sim/operator/estate.h"
 
 #include "broker/image/remote_folders.h"
+#include "broker/tiering/store_access.h"
 #include "tests/sim/operator/shell.h"
 
 #define WINDOW "4000" /* WINDOW_MS as the value of a setting */
@@ -89,6 +90,19 @@ void estate_replicate(struct estate *e)
                 estate_text(e, "topic alter %s -r %d", topic_names[t], e->primary->stage.count));
         }
     }
+}
+
+bool estate_has_store_access(void *site)
+{
+    const struct cluster_stage *s = &((const struct site *)site)->stage;
+
+    for (int i = 0; i < s->count; i++) {
+        if (s->brokers[i].node != NULL &&
+            store_access(node_core(s->brokers[i].node, 0)) == STORE_GRANTED) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool estate_is_tiered(const struct site *s)

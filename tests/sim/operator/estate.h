@@ -82,6 +82,8 @@ void estate_create_topics(struct estate *e);
 void estate_replicate(struct estate *e);
 /* Whether this cluster uploads the topic TIERED. A mirror of it does not. */
 bool estate_is_tiered(const struct site *s);
+/* True if a node of the site may write to the bucket. It can be the condition of sim_run_until(). */
+bool estate_has_store_access(void *site);
 
 /* Random choices without names, which --with cannot force. */
 int estate_below(struct estate *e, int below);

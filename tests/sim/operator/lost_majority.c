@@ -14,6 +14,8 @@ bool run_lost_majority(struct estate *e)
         return false;
     }
     const int32_t mark = model_mark(e);
+    /* A directory that is new or has moved counts as a copy until it has had access to the store. */
+    const bool is_unconfirmed = s->stage.brokers[survivor].node->has_unconfirmed_location;
 
     if (!draw_option(e->run, "current_survivor", 25)) {
         site_power_off(s, survivor);
@@ -38,6 +40,9 @@ bool run_lost_majority(struct estate *e)
     estate_sleep(e, 1000);
     site_power_on(s, SITE_ALL);
     recover_partitions(e);
+    if (is_unconfirmed && estate_is_tiered(s)) {
+        shell_confirm_copy(e);
+    }
     apps_restart(e);
     return true;
 }

@@ -1,7 +1,7 @@
 /* tests/sim/operator/new_addresses.c: all nodes of the primary return at other addresses, with their disks or with copies of their files.
  *
- * The checks against copies must let the cluster continue, without a command on its directories. Only copied files with a tiered topic
- * need a reclaim.
+ * The checks against copies must let the cluster continue, without a command on its directories. With a tiered topic, only copied files
+ * need a reclaim, and so does a backup that moves before it has taken over the bucket.
  */
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
@@ -15,6 +15,8 @@ bool run_new_addresses(struct estate *e)
         draw_option(e->run, "copies_files", 60) && !(is_tiered && e->is_level_4);
 
     apps_work(e, 0);
+    const bool may_be_backup = e->backup.of == old && !estate_has_store_access(old);
+
     (estate_chance(e, 50) ? site_shut_down : site_power_off)(old, SITE_ALL);
     for (int i = 0; i < old->stage.count; i++) {
         sim_disk_copy(site_disk(old, i), SITE_DATA, site_disk(moved, i), SITE_DATA);
@@ -28,8 +30,8 @@ bool run_new_addresses(struct estate *e)
     e->backup.of = e->backup.of == old ? moved : NULL;
     e->backup.has_old_addresses = true;
     site_power_on(moved, SITE_ALL);
-    if (copies_files && is_tiered) {
-        shell_step(e, moved, "remote reclaim --all");
+    if ((copies_files || may_be_backup) && is_tiered) {
+        shell_confirm_copy(e);
     }
     if (e->standby != NULL) {
         shell_step(e, e->standby, estate_text(e, "link alter dr --source %s", moved->addresses));

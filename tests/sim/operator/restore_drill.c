@@ -9,6 +9,11 @@ bool run_restore_drill(struct estate *e)
     if (!estate_is_tiered(e->primary)) {
         return false;
     }
+    /* After a restart, the primary looks stopped until it has watched the old heartbeat. */
+    SCENARIO_CHECK(
+        estate_has_store_access(e->primary) ||
+            sim_run_until(e->run->sim, estate_has_store_access, e->primary, 60 * US_PER_S),
+        "the primary gets no access to the store");
     struct site *spare = estate_add_site(e, 1);
 
     if (draw_option(e->run, "spare_clock_ahead", 50)) {

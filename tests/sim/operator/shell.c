@@ -202,3 +202,15 @@ void shell_await_health(struct estate *e, const struct site *s)
     shell_await_voters(e, s);
     (void)shell_until(e, s, "cluster health");
 }
+
+void shell_confirm_copy(struct estate *e)
+{
+    enum { WATCH_MS = 10000 }; /* until the copy is recorded */
+
+    if (!e->is_level_4) {
+        shell_step(e, e->primary, "remote reclaim --all");
+        return;
+    }
+    estate_sleep(e, WATCH_MS);
+    (void)shell_try(e, e->primary, "config unset weir.remote.detected.copy");
+}

@@ -26,3 +26,5 @@ void shell_offline_step(struct estate *e, const struct site *s, int broker, cons
 void shell_await_voters(struct estate *e, const struct site *s);
 /* Like shell_await_voters(), and waits until `weir cluster health` succeeds. */
 void shell_await_health(struct estate *e, const struct site *s);
+/* Gives the bucket to a primary that may count as a copy in a new location (docs/remote-restore.md). */
+void shell_confirm_copy(struct estate *e);
