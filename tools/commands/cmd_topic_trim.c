@@ -240,7 +240,7 @@ static int print(struct trimming *t, bool done)
             exit = repeats_denial(t, i)
                        ? exit
                        : fail_partition(t->cli, cut->topic, cut->partition, cut->error);
-            if (cut->to == TO_HIGH_WATERMARK && !client_is_denial(cut->error)) {
+            if (cut->to == TO_HIGH_WATERMARK && kafka_error_info(cut->error)->retriable) {
                 cli_note(t->cli,
                          "the corrupt end may already be discarded; repeat the command to delete "
                          "the other records");
