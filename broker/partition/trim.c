@@ -61,6 +61,18 @@ static enum kafka_error prepare(struct partition *p, const struct trim *t)
     return lost_end_discard_hidden(p) == OK ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
 }
 
+/* Writes the new start into an unreplicated log too, so that the loss of its checkpoint does not bring deleted records back. Best effort,
+ * because a trim must work on a full disk. An entry would hide a lost end that still awaits its recovery. */
+static void note_start(struct partition *p, int64_t offset)
+{
+    struct plog_appended at;
+
+    if (!replica_is_replicated(&p->replica) && p->machine == NULL && !p->holds_writes &&
+        plog_state(p->log) == OK) {
+        (void)plog_append_start(p->log, offset, MAX(plog_epoch(p->log), 0), p->core->wall_ms, &at);
+    }
+}
+
 /* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. */
 static bool trim_locally(struct partition *p, struct trim *t)
 {
@@ -76,6 +88,7 @@ static bool trim_locally(struct partition *p, struct trim *t)
         trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return false;
     }
+    note_start(p, t->log_start);
     if (plog_start(p->log) ==
         plog_end(p->log)) { /* the log is empty now, so delete its last segment too */
         (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, t->log_start);

@@ -90,6 +90,17 @@ def records_after_known_corruption_stay_readable():
         assert weir(node.at, "consume", "t", "--from", str(RECORDS), "-e")[0].split() == ["new"]
 
 
+def trimmed_records_stay_deleted_without_the_checkpoint():
+    for start in READABLE, RECORDS:
+        with Node() as node:
+            fill(node)
+            weir(node.at, "topic", "trim", "t", "--to", str(start), "--yes")
+            node.stop()
+            (folder(node, "t") / "checkpoint").unlink()
+            node.start()
+            assert weir(node.at, "consume", "t", "-e")[0].split() == [f"r{i}" for i in range(start, RECORDS)]
+
+
 def a_queue_keeps_its_position():
     def work(*options):
         return attempt(node.at, "share", "work", "workers", "t", "--idle-timeout", "2s", *options, "--", "cat")
@@ -122,6 +133,10 @@ def a_coordinator_serves_no_older_state():
         with Client(node.at) as client:
             response = client.call("offset_fetch", 7, group_id="g", topics=None)
         assert response["error_code"] == "COORDINATOR_LOAD_IN_PROGRESS", response
+        node.stop()
+        shutil.rmtree(folder(node, "__consumer_offsets"))
+        node.start()
+        retry(node.at, "group", "seek", "g", "-t", "t", "--to", "1", "--yes")
 
 
 def the_backup_takes_no_checkpoint_of_the_shorter_log():
@@ -154,6 +169,7 @@ tests = Tests()
 tests.test(consumers_get_an_error_instead_of_the_end)
 tests.test(only_a_trim_to_the_end_discards_it)
 tests.test(records_after_known_corruption_stay_readable)
+tests.test(trimmed_records_stay_deleted_without_the_checkpoint)
 tests.test(a_queue_keeps_its_position)
 tests.test(a_coordinator_serves_no_older_state)
 tests.test(the_backup_takes_no_checkpoint_of_the_shorter_log)

@@ -296,6 +296,13 @@ int32_t plog_lost_epoch(const struct plog *l)
     return -1;
 }
 
+enum err plog_append_start(struct plog *l, int64_t offset, int32_t term, int64_t wall_ms,
+                           struct plog_appended *out)
+{
+    CHECK(offset == l->start && term >= 0 && wall_ms >= 0);
+    return plog_append_internal(l, NULL, out);
+}
+
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
                               struct plog_appended *out)
 {
