@@ -3,9 +3,24 @@
  * A backup is kept until another cluster becomes the primary, so other procedures may run before it is used.
  */
 #include "tests/sim/operator/backup.h"
+#include "broker/restore/directory_location.h"
 
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
+
+/* A directory names its old location until it has had access to the store in the new one. */
+static bool has_just_moved(const struct site *s)
+{
+    for (int i = 0; i < s->stage.count; i++) {
+        const struct node *n = s->stage.brokers[i].node;
+
+        if (n != NULL && n->has_unconfirmed_location &&
+            directory_location(node_core(n, 0)) >= LOCATION_MOVED) {
+            return true;
+        }
+    }
+    return false;
+}
 
 void backup_take(struct estate *e)
 {
@@ -17,7 +32,10 @@ void backup_take(struct estate *e)
     const bool is_rolling = s->stage.count > 1 && draw_option(e->run, "rolling_backup", 30);
     const bool stops = !draw_option(e->run, "snapshots", 50);
 
-    e->backup = (struct backup){.of = s, .mark = model_mark(e), .is_rolling = is_rolling};
+    e->backup = (struct backup){.of = s,
+                                .mark = model_mark(e),
+                                .is_rolling = is_rolling,
+                                .has_old_addresses = has_just_moved(s)};
     for (int i = 0; i < s->stage.count; i++) {
         if (stops) {
             site_shut_down(s, is_rolling ? i : SITE_ALL);

@@ -39,7 +39,7 @@ struct estate {
         const struct site *of; /* the cluster that was backed up; NULL if there is no backup */
         int32_t mark;          /* model_mark() before the first node was copied */
         bool is_rolling;
-        bool has_old_addresses; /* the cluster has moved since */
+        bool has_old_addresses; /* the cluster has left the location in its files */
     } backup;
 
     struct rights {
