@@ -104,25 +104,35 @@ def a_copy_with_another_name_is_kept():
         assert list(copy.glob("*.log"))
 
 
-def a_marked_copy_is_recovered_after_a_crash(trims):
-    """The node has no inventory. A trim leaves a journal entry that does not show the log's end."""
-    with Cluster().set("offsets.topic.num.partitions=1") as cluster, tempfile.TemporaryDirectory() as copy:
+def a_marked_copy_is_recovered_after_a_crash(deletion):
+    """The node has no inventory. Retention leaves a journal entry that does not show the log's end. A trim's entry shows it, so no
+    offset is assigned again."""
+    with Cluster().set("offsets.topic.num.partitions=1", "log.retention.check.interval.ms=100") as cluster, tempfile.TemporaryDirectory() as copy:
         node = cluster.members[0]
         create_on(node, [1])
-        write(cluster, "t", b"first", b"kept")
+        write(cluster, "t", b"first")
+        if deletion == "retention":
+            weir(cluster.at, "topic", "alter", "t", "-c", "segment.ms=1")
+        write(cluster, "t", b"kept")
         save(node, "t", copy)
         write(cluster, "t", b"lost")
         seek_to_end(cluster, "t")
         node.stop()
         node.start()
-        if trims:
+        if deletion == "trim":
             weir(cluster.at, "topic", "trim", "t", "--to", "1", "--yes")
+        elif deletion == "retention":
+            _, *kept = sorted(folder(node, "t").glob("*.log"))
+            weir(cluster.at, "topic", "alter", "t", "-c", f"retention.bytes={sum(segment.stat().st_size for segment in kept)}")
+            until(lambda: rows(cluster.at, "offsets", "t")[0]["start"] == 1)
+            weir(cluster.at, "topic", "alter", "t", "-c", "retention.bytes=-1")
         kill_nodes(cluster, 1)
         put_back(folder(node, "t"), copy)
         mark_restored(folder(node, "t"))
         node.start()
         write(cluster, "t", b"a", b"b")
-        assert until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0)) == 2
+        offset = until(lambda: max(on_leader(cluster, lambda client: client.committed("g"))["t", 0][0], 0))
+        assert offset == (3 if deletion == "trim" else 2) and committed(AnyNode(cluster), "t", 0, offset) == [b"a", b"b"]
 
 
 def a_copy_from_before_a_move_is_restored(first_replicas, moves):
@@ -402,8 +412,8 @@ def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
 tests = Tests()
 for count in 1, 2:
     tests.test(a_group_continues_at_the_end_of_an_older_copy, count)
-for with_trim in False, True:
-    tests.test(a_marked_copy_is_recovered_after_a_crash, with_trim)
+for cause in "none", "retention", "trim":
+    tests.test(a_marked_copy_is_recovered_after_a_crash, cause)
 for replicas, targets in ([1], [2]), ([2], [2]), ([1, 2, 3], [2]), ([2], [2, 1]):
     tests.test(a_copy_from_before_a_move_is_restored, replicas, targets)
 for with_inventory in False, True:
