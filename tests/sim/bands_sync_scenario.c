@@ -33,6 +33,8 @@ static void cut_power_after_trim(struct bands_stage *s)
 {
     SCENARIO_CHECK(bands_stage_trim(s, 0) == KAFKA_NONE, "the trim has failed");
     cut_power(s);
+    SCENARIO_CHECK(plog_start(bands_stage_partition(s, 0)->log) >= s->deleted_to,
+                   "the trim is lost");
     s->takes = true;
     (void)bands_stage_finish(s);
     bands_stage_end(s);
@@ -72,6 +74,28 @@ SCENARIO(bands_sync_the_files_from_before_de_duplication_was_enabled, SIM_FEW_SE
     begin_without_ids(&s);
     enable_ids(&s);
     cut_power_after_trim(&s);
+}
+
+/* The flush after a trim syncs the log's directory, which would hide that the index has not synced its names. */
+SCENARIO(bands_sync_the_files_from_before_without_help_from_the_log, SIM_FEW_SEEDS)
+{
+    struct bands_stage s = bands_stage_of(run, 1);
+
+    begin_without_ids(&s);
+    enable_ids(&s);
+    struct sim_disk *disk = sim_node_disk(s.cluster.brokers[0].machine);
+
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_SYNC_DIR,
+                                                      .path_part = "topics/" BANDS_TOPIC,
+                                                      .nth = 1,
+                                                      .for_ever = true,
+                                                      .err = ERR_IO});
+    (void)bands_stage_trim(&s, 0); /* it may need that sync itself */
+    sim_disk_faults_clear(disk);
+    cut_power(&s);
+    s.takes = true;
+    (void)bands_stage_finish(&s);
+    bands_stage_end(&s);
 }
 
 SCENARIO(bands_sync_a_block_that_a_killed_process_wrote, SIM_FEW_SEEDS)
