@@ -24,7 +24,7 @@ static void start_with_empty_node(struct estate *e)
 bool run_put_back(struct estate *e)
 {
     backup_take(e);
-    /* Such a backup starts as a copy in a new location. A reclaim needs feature level 5. */
+    /* Such a backup starts as a copy in a new location. */
     const bool needs_reclaim = e->backup.has_old_addresses && estate_is_tiered(e->primary);
 
     rights_change(e);
@@ -42,14 +42,13 @@ bool run_put_back(struct estate *e)
     if (!e->backup.is_rolling && e->primary->stage.count > 1 &&
         draw_option(e->run, "empty_node", 20)) {
         start_with_empty_node(e);
-    } else if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60) ||
-               (needs_reclaim && e->is_level_4)) {
+    } else if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60)) {
         backup_start_with(e, e->primary, "cluster restore --yes");
     } else { /* without `weir cluster restore`, records and ids must still be safe */
         e->has_unmarked_backup = true;
         site_power_on(e->primary, SITE_ALL);
         if (needs_reclaim) {
-            shell_step(e, e->primary, "remote reclaim --all");
+            shell_confirm_copy(e);
         }
     }
     apps_restart(e);
