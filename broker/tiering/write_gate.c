@@ -135,9 +135,9 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
         t->may_be_old = true;
         t->followed_ms = 0;
         t->trusts_leader = false;
+        /* A recovery may have removed the cause of the failures. */
         if (forced_term != t->forced_term) {
-            tiered_log_clear_retries(
-                t); /* the recovery may have removed the cause of the failures */
+            tiered_log_clear_retries(t);
         }
         tiered_gate_set(t, GATE_PROBING);
         if (t->session != NULL) {

@@ -165,8 +165,7 @@ static const struct fault {
      "records: finished jobs are delivered again, and none is lost"},
     {"corrupt", ONLY_INTERNAL, "has corrupt data of an internal topic and no other replica",
      "restore the files that the node's log names. If there is no copy, stop the node and move the "
-     "partition's folder away, "
-     "which loses its state: see docs/recovery.md"},
+     "partition's folder away, which loses its state: see docs/recovery.md"},
     {"corrupt", ONLY_COPY, "has corrupt data and no other replica",
      "restore the files that the node's log names, or delete all records of the partition with "
      "'weir topic trim TOPIC -p PARTITION --to end' (not if the topic is only compacted)"},
