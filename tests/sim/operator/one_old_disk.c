@@ -14,6 +14,9 @@ bool run_one_old_disk(struct estate *e)
         return false;
     }
     backup_take(e);
+    /* Such a backup starts as a copy in a new location. */
+    const bool needs_reclaim = e->backup.has_old_addresses && estate_is_tiered(s);
+
     apps_work(e, 3000);
     site_shut_down(s, broker);
     sim_disk_copy(sim_node_disk(e->desk), estate_text(e, "/backup/%d", broker),
@@ -25,5 +28,8 @@ bool run_one_old_disk(struct estate *e)
     site_power_off(s, broker);
     sim_disk_remove(site_disk(s, broker), SITE_DATA);
     site_power_on(s, broker);
+    if (needs_reclaim) {
+        shell_confirm_copy(e);
+    }
     return true;
 }
