@@ -222,6 +222,21 @@ int64_t plog_start_said(const struct plog *l)
     return l->start_said;
 }
 
+struct plog_start_entry plog_start_entry(const struct plog *l)
+{
+    return l->start_entry;
+}
+
+bool plog_start_needs_entry(const struct plog *l)
+{
+    return l->start > l->start_entry.offset && l->start > plog_offset_at(l, raft_first_index(l));
+}
+
+uint64_t plog_start_ticket(const struct plog *l)
+{
+    return l->start_ticket;
+}
+
 /* The position in the log while copied entries are validated. */
 struct copying {
     int64_t offset, delta;

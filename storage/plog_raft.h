@@ -53,8 +53,22 @@ enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
  * watermark. plog_start() follows as soon as all records before `offset` are written here. */
 enum err plog_append_start(struct plog *l, int64_t offset, int32_t term, int64_t wall_ms,
                            struct plog_appended *out);
-/* Returns the offset in the newest log start entry, or 0 if there is no such entry or it was forgotten in a restart. */
+/* Returns the highest log start that an entry or a snapshot has set, or 0 if it was forgotten in a restart. A truncation of that entry
+ * does not lower it. */
 int64_t plog_start_said(const struct plog *l);
+
+struct plog_start_entry {
+    int64_t offset; /* the log start that the entry sets */
+    uint64_t index;
+};
+/* Returns the entry with the highest log start, which other replicas get by copying this log. Both fields are 0 if there is none, or if a
+ * restart, a reset or a truncation has made it unknown. */
+struct plog_start_entry plog_start_entry(const struct plog *l);
+/* True if the segments hold records below the log start, and no known entry marks them as deleted. They would return if the checkpoint
+ * were lost. */
+bool plog_start_needs_entry(const struct plog *l);
+/* Returns the ticket of the last move of the log start, for plog_is_durable(). */
+uint64_t plog_start_ticket(const struct plog *l);
 
 /* Appends another replica's entries unchanged, including internal and emptied batches. They must continue this log. `append_time_ms` is
  * the other replica's plog_stamp_at(); pass 0 to use the current time. The bytes are untrusted, so an invalid checksum, order, kind or

@@ -162,6 +162,7 @@ static void take(struct plog *l, struct beginning *b)
     l->checkpoint_at = begin.at;
     l->must_checkpoint = l->taken_covers = true;
     l->start_said = b->log.start_said;
+    l->start_entry = (struct plog_start_entry){0};
 }
 
 static enum err reset(struct plog *l, const struct plog_origin *o, struct beginning *b)

@@ -215,6 +215,9 @@ enum err raft_note_internal(struct plog *l, const struct batch *b)
 
         TRY(raft_read_start(&in, &start));
         l->start_said = MAX(l->start_said, start);
+        if (start > l->start_entry.offset) {
+            l->start_entry = (struct plog_start_entry){start, index};
+        }
     } else if (in.kind == INTERNAL_MIRROR) {
         TRY(mirror_note(l, index, in.payload));
     }
@@ -228,6 +231,9 @@ void raft_cut(struct plog *l, const struct mark *to)
 {
     struct plog_raft *r = l->raft;
 
+    if (l->start_entry.index > mark_index(to)) {
+        l->start_entry = (struct plog_start_entry){0};
+    }
     while (l->epoch_count > 0 && run_index(&l->epochs[l->epoch_count - 1]) >= mark_index(to)) {
         l->epoch_count--;
     }

@@ -196,9 +196,8 @@ struct plog {
     struct ordered_set segment_tree; /* the same segments, for searches */
     int64_t segments_made;           /* orders segments with the same base offset */
     struct list chunks;              /* struct chunk, by position */
-    struct mark end, flying,
-        stable;            /* given out; in the group being written; in the journal for good */
-    uint64_t flushed_at;   /* below: in segment files */
+    struct mark end, flying, stable; /* assigned; being written; durable in the journal */
+    uint64_t flushed_at;             /* below: in segment files */
     struct mark journaled; /* below: the journal names it, at the latest in the open group */
     struct bypass bypass;
     struct log_loads loads;
@@ -206,7 +205,8 @@ struct plog {
     int64_t start;
     uint64_t start_ticket; /* of its last move */
     int64_t start_said;    /* by the log's own entries: the start follows (plog_start_follow()) */
-    int64_t written_end;   /* below: the kernel has it, and the owner was told so */
+    struct plog_start_entry start_entry;
+    int64_t written_end; /* below: the kernel has it, and the owner was told so */
     bool wants_written, flying_wants_written; /* of the open group; of the one being written */
     struct epoch_run *epochs;
     uint32_t epoch_count, epoch_cap;

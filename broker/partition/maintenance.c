@@ -21,6 +21,7 @@
 #include "broker/partition/in_sync.h"
 #include "broker/partition/partition.h"
 #include "broker/partition/tail_watch.h"
+#include "broker/partition/trim.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "storage/plog_producers.h"
 #include "storage/retention.h"
@@ -156,6 +157,7 @@ static void delete_old(struct partition *p, int64_t follower_committed)
     bool is_tiered = p->settings.remote.enabled;
     int64_t limit = is_tiered ? retain_tiered(p, &r) : INT64_MAX, before = plog_start(p->log);
 
+    trims_record_start(p);
     limit = MIN(limit, partition_high_watermark(p));
     if (p->observers != NULL || backup_holds_deletions(p)) {
         limit = observers_deletable_end(p, plog_retained_from(p->log, &r, limit));

@@ -61,37 +61,52 @@ static enum kafka_error prepare(struct partition *p, const struct trim *t)
     return lost_end_discard_hidden(p) == OK ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
 }
 
-/* Writes the new start into an unreplicated log too, so that the loss of its checkpoint does not bring deleted records back. Best effort,
- * because a trim must work on a full disk. An entry would hide a lost end that still awaits its recovery. */
-static void note_start(struct partition *p, int64_t offset)
+/* An entry would hide a lost end that still awaits its recovery, so a partition that holds writes gets none. */
+void trims_record_start(struct partition *p)
 {
+    const struct replica *r = &p->replica;
     struct plog_appended at;
 
-    if (!replica_is_replicated(&p->replica) && p->machine == NULL && !p->holds_writes &&
-        plog_state(p->log) == OK) {
-        (void)plog_append_start(p->log, offset, MAX(plog_epoch(p->log), 0), p->core->wall_ms, &at);
+    if (!replica_is_replicated(r) && r->role.serving && r->awaited == NULL && p->machine == NULL &&
+        !p->holds_writes && plog_state(p->log) == OK && plog_start_needs_entry(p->log)) {
+        (void)plog_append_start(p->log, plog_start(p->log), r->role.epoch, p->core->wall_ms, &at);
     }
 }
 
-/* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. */
+static enum err move_start(struct partition *p, struct trim *t)
+{
+    observers_start_may_move(p, false);
+    enum err e = replica_start_set(&p->replica, t->local_start, &t->mark);
+    observers_start_may_move(p, true);
+    TRY(e);
+    trims_record_start(p);
+    if (plog_start(p->log) == plog_end(p->log)) { /* the log is empty: delete its last segment */
+        (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, t->local_start);
+    }
+    return OK;
+}
+
+/* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. A repeated trim must wait
+ * like the first, because the local start moves before it is durable on a majority. */
 static bool trim_locally(struct partition *p, struct trim *t)
 {
-    if (t->log_start <= plog_start(p->log)) {
+    const bool is_repeated = t->log_start <= plog_start(p->log);
+    enum err e;
+
+    t->local_start = t->log_start;
+    if (is_repeated) {
         t->log_start = MAX(t->log_start, partition_log_start_min(p));
-        trim_finish(t, KAFKA_NONE);
-        return false;
+        e = replica_start_confirm(&p->replica, t->local_start, &t->mark);
+    } else {
+        e = move_start(p, t);
     }
-    observers_start_may_move(p, false);
-    enum err e = replica_start_set(&p->replica, t->log_start, &t->mark);
-    observers_start_may_move(p, true);
     if (e != OK) {
         trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return false;
     }
-    note_start(p, t->log_start);
-    if (plog_start(p->log) ==
-        plog_end(p->log)) { /* the log is empty now, so delete its last segment too */
-        (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, t->log_start);
+    if (is_repeated && replica_start_holds(&p->replica, t->local_start, t->mark)) {
+        trim_finish(t, KAFKA_NONE);
+        return false;
     }
     return true;
 }
@@ -160,7 +175,7 @@ void trims_advance(struct partition *p, enum err e)
     for (size_t left = p->trims_waiting.len; left > 0 && !list_empty(&p->trims_waiting); left--) {
         struct trim *t = CONTAINER_OF(list_take(&p->trims_waiting), struct trim, link);
 
-        if (!t->waits && replica_start_holds(&p->replica, t->log_start, t->mark)) {
+        if (!t->waits && replica_start_holds(&p->replica, t->local_start, t->mark)) {
             trim_finish(t, KAFKA_NONE);
             continue;
         }

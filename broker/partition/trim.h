@@ -24,13 +24,17 @@ struct trim {
     /* Private to trim.c. */
     struct list_link link; /* in partition->trims_waiting */
     struct timer timer;
-    bool waits;    /* an observer is not ready for the local start to move */
-    uint64_t mark; /* from replica_start_set(), for replica_start_holds() */
+    bool waits;          /* an observer is not ready for the local start to move */
+    int64_t local_start; /* the requested offset, which must hold before the trim succeeds */
+    uint64_t mark;       /* from replica_start_set(), for replica_start_holds() */
 };
 
 void trim_submit(struct request *rq, struct trim *t);
 
 /* Called on the partition's core when the log or its remote start has advanced. If `e` is an error, all waiting trims fail. */
 void trims_advance(struct partition *p, enum err e);
+/* Appends the log start to an unreplicated log that lacks it, so that the loss of its checkpoint does not bring deleted records back.
+ * A trim must work on a full disk, where this fails, so each retention check calls it again. */
+void trims_record_start(struct partition *p);
 /* Fails all waiting trims. Called when the partition is deleted or this replica loses leadership. */
 void trims_refuse(struct partition *p, enum kafka_error error);

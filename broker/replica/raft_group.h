@@ -85,6 +85,8 @@ enum err raft_group_propose(struct raft_group *g, enum err appended, size_t byte
 enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *mark);
 /* True once the new log start `offset` is committed and applied on this replica. `mark` comes from raft_group_start_set(). */
 bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t mark);
+/* See replica_start_confirm(). */
+enum err raft_group_start_confirm(struct raft_group *g, int64_t offset, uint64_t *mark);
 /* Call after retention has moved the log start. A leader replicates the new start to its followers. */
 void raft_group_start_replicate(struct raft_group *g);
 /* Call from the log's on_durable() callback. */

@@ -3,6 +3,8 @@
  * WHY        If only the leader knew the log start, deleted records would reappear after a failover. So the start is a log entry:
  *            once it is committed, every future leader has it. Each replica moves its own start when it has the entry
  *            (storage/plog_raft.h).
+ * FAILOVER   The start does not move back if its entry is truncated, and a snapshot brings a start without any entry. So a new
+ *            leader appends the entry again unless its own log has it.
  * RETENTION  Every replica also applies retention by its own clock and file sizes, because one with a full disk may be unable to
  *            copy that entry. So a follower's start may be ahead of the leader's, but never lags it for long.
  */
@@ -32,14 +34,25 @@ bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t
     return raft_group_committed_index(g) >= mark && plog_start(g->log) >= offset;
 }
 
+enum err raft_group_start_confirm(struct raft_group *g, int64_t offset, uint64_t *mark)
+{
+    const struct plog_start_entry entry = plog_start_entry(g->log);
+
+    if (entry.offset >= offset) {
+        *mark = entry.index;
+        return OK;
+    }
+    if (plog_start(g->log) > raft_group_committed(g)) {
+        return fail(ERR_NOT_LEADER, "the log start is not known to be committed yet");
+    }
+    return raft_group_start_set(g, plog_start(g->log), mark);
+}
+
 void raft_group_start_replicate(struct raft_group *g)
 {
-    int64_t start = plog_start(g->log);
     uint64_t mark;
 
-    if (start > plog_start_said(g->log) && start <= raft_group_committed(g) &&
-        raft_group_role(g).serving) {
-        (void)raft_group_start_set(g, start,
-                                   &mark); /* on failure the next retention check retries */
+    if (raft_group_role(g).serving) { /* on failure the next retention check retries */
+        (void)raft_group_start_confirm(g, plog_start(g->log), &mark);
     }
 }

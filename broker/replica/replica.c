@@ -277,6 +277,15 @@ void replica_retained(struct replica *r)
     }
 }
 
+enum err replica_start_confirm(struct replica *r, int64_t offset, uint64_t *mark)
+{
+    if (r->group != NULL) {
+        return raft_group_start_confirm(r->group, offset, mark);
+    }
+    *mark = plog_start_ticket(r->log);
+    return OK;
+}
+
 void replica_write_soon(struct replica *r)
 {
     if (r->acks.flush_messages !=

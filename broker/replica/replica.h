@@ -181,6 +181,8 @@ bool replica_has_committed(const struct replica *r, uint64_t index);
 enum err replica_start_set(struct replica *r, int64_t offset, uint64_t *mark);
 /* True once the new log start `offset` will survive a crash and a failover. `mark` comes from replica_start_set(). */
 bool replica_start_holds(const struct replica *r, int64_t offset, uint64_t mark);
+/* Like replica_start_set(), for an offset that the local log start has reached already. That start may not be durable or committed yet. */
+enum err replica_start_confirm(struct replica *r, int64_t offset, uint64_t *mark);
 /* Call after plog_retain(). A leader replicates its new log start to the followers. */
 void replica_retained(struct replica *r);
 /* For acks=1: requests a moved() call as soon as the appends so far are written to the kernel, before the fsync. */

@@ -90,6 +90,11 @@ bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t
     UNREACHABLE();
 }
 
+enum err raft_group_start_confirm(struct raft_group *g, int64_t offset, uint64_t *mark)
+{
+    return raft_group_start_set(g, offset, mark);
+}
+
 void raft_group_start_replicate(struct raft_group *g)
 {
     (void)g;

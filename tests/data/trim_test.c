@@ -43,6 +43,21 @@ TEST(records_are_deleted_when_no_crash_can_show_them_again)
     rig_end(rig);
 }
 
+TEST(a_repeated_deletion_waits_like_the_first)
+{
+    struct rig *rig = rig_new(arena, 2);
+
+    rig_topic(rig, "t", 1, NULL);
+    rig_fill(rig, "t", 0, 5);
+    struct served *first = ask(rig, "t", 0, 2), *again = ask(rig, "t", 0, 2);
+    CHECK(!again->finished);
+    fake_plog_sync(rig_log(rig, "t", 0));
+    rig_run(rig);
+    answers(first, KAFKA_NONE, 2);
+    answers(again, KAFKA_NONE, 2);
+    rig_end(rig);
+}
+
 TEST(what_must_stay_is_not_deleted)
 {
     struct rig *rig = rig_new(arena, 2);

@@ -6,7 +6,9 @@
  * CLIENT   One actor with one connection and one request at a time. It resends a request after a disconnect.
  */
 #include "broker/config/config.h"
+#include "broker/core/node.h"
 #include "broker/node_life.h"
+#include "broker/partition/partition.h"
 #include "protocol/batch_builder.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"
@@ -14,14 +16,17 @@
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
 #include "storage/reserve.h"
+#include "storage/storage_internal.h"
 #include "tests/sim/kafka_link.h"
 #include "tests/sim/scenario.h"
+
+#include <stdio.h>
 
 enum {
     PORT = 9092,
     TOPIC_RESOURCE = 2,
     STEP_US = 5000,
-    RETRY_US = 200000, /* a producer's backoff after an error */
+    BACKOFF_US = 200000, /* a producer's backoff after an error */
     ARENA_BYTES = 16 << 20,
     VALUE_BYTES = 300000,
     DISK_BYTES_MIN = 48 << 20,
@@ -45,6 +50,7 @@ struct client {
     struct arena arena;
     enum step step;
     enum way way;
+    int64_t trim_offset; /* 0: the high watermark */
     bool waits, stopping;
     uint64_t pause_until_us;
 };
@@ -91,7 +97,7 @@ static void ask_to_trim(struct client *c)
     rq.topics = delete_records_request_topics_new(&c->arena, 1);
     rq.topics.at[0].name = BYTES(TOPIC);
     rq.topics.at[0].partitions = delete_records_request_partitions_new(&c->arena, 1);
-    rq.topics.at[0].partitions.at[0].offset = -1;
+    rq.topics.at[0].partitions.at[0].offset = c->trim_offset > 0 ? c->trim_offset : -1;
     kafka_link_send(&c->link, API_DELETE_RECORDS, 2, &rq, 0);
 }
 
@@ -181,7 +187,7 @@ static void produced(struct client *c, enum kafka_error e)
     } else if (e != KAFKA_NONE) {
         SCENARIO_CHECK(kafka_error_info(e)->retriable, "a producer hears %s",
                        kafka_error_info(e)->name);
-        c->pause_until_us = env_now_us(c->link.env) + RETRY_US;
+        c->pause_until_us = env_now_us(c->link.env) + BACKOFF_US;
     }
 }
 
@@ -369,7 +375,7 @@ static void fill_and_make_room(struct world *w)
                    (int)c->step);
 }
 
-static void play(struct scenario_run *run, bool is_tight)
+static struct world world_begin(struct scenario_run *run, bool is_tight)
 {
     struct world w = {.sim = run->sim,
                       .is_tight = is_tight,
@@ -389,13 +395,25 @@ static void play(struct scenario_run *run, bool is_tight)
                           sim_random_range(w.random, DISK_BYTES_MIN, DISK_BYTES_MAX));
     broker_start(&w);
     client_begin(w.client, w.sim);
+    return w;
+}
+
+static void world_end(struct world *w)
+{
+    sim_node_kill(w->machine);
+    node_free(w->node);
+    client_end(w->client);
+    config_free(w->config);
+}
+
+static void play(struct scenario_run *run, bool is_tight)
+{
+    struct world w = world_begin(run, is_tight);
+
     for (int i = (int)sim_random_range(w.random, 1, ROUNDS_MAX); i > 0; i--) {
         fill_and_make_room(&w);
     }
-    sim_node_kill(w.machine);
-    node_free(w.node);
-    client_end(w.client);
-    config_free(w.config);
+    world_end(&w);
 }
 
 SCENARIO(a_full_disk_is_emptied_by_each_means_of_kafka, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
@@ -406,4 +424,61 @@ SCENARIO(a_full_disk_is_emptied_by_each_means_of_kafka, SIM_WITH_NET_ERRORS | SI
 SCENARIO(a_full_disk_is_emptied_by_a_core_without_a_reserve, SIM_FEW_SEEDS)
 {
     play(run, true);
+}
+
+static struct plog *topic_log(const struct world *w)
+{
+    const struct image_topic *topic =
+        image_topic_by_name(node_core(w->node, 0)->image, BYTES(TOPIC));
+    const struct partition *p = partition_find(
+        node_core(w->node, core_of_partition(w->node, &topic->id, 0)), &topic->id, 0);
+
+    return p->log;
+}
+
+static bool is_trimmed(void *context)
+{
+    return ((const struct world *)context)->client->step > MAKES_ROOM;
+}
+
+static void restart_without_checkpoint(struct world *w)
+{
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+
+    plog_dir(topic_log(w), dir);
+    (void)snprintf(path, sizeof(path), "%.1000s/checkpoint", dir);
+    node_stop_begin(w->node);
+    SCENARIO_CHECK(sim_run_until(w->sim, has_stopped, w, SERVED_US_MAX) && node_stop(w->node) == OK,
+                   "the clean shutdown fails");
+    sim_node_kill(w->machine);
+    node_free(w->node);
+    struct env *env = sim_node_restart(w->machine);
+
+    ASSERT(env_unlink(env, path) == OK && env_sync_dir(env, dir) == OK);
+    broker_start(w);
+    sim_run_for(w->sim, DOWN_US_MAX);
+}
+
+/* The trim frees no segment and cannot append its entry. The entry must follow once there is room. */
+SCENARIO(a_trim_on_a_full_disk_survives_the_loss_of_the_checkpoint, SIM_FEW_SEEDS)
+{
+    struct world w = world_begin(run, false);
+
+    SCENARIO_CHECK(config_set(w.config, BYTES("log.retention.check.interval.ms"), BYTES("1000"),
+                              CONFIG_FROM_SET) == OK,
+                   "config");
+    restart(&w);
+    SCENARIO_CHECK(sim_run_until(w.sim, is_full, &w, FILLED_US_MAX), "the disk does not get full");
+    w.client->trim_offset = 1;
+    w.client->step = MAKES_ROOM;
+    SCENARIO_CHECK(sim_run_until(w.sim, is_trimmed, &w, SERVED_US_MAX), "the trim does not finish");
+    if (run->seed % 2 == 0) {
+        restart(&w);
+    }
+    sim_disk_capacity_set(sim_node_disk(w.machine), 4ULL * DISK_BYTES_MAX);
+    SCENARIO_CHECK(sim_run_until(w.sim, is_served, &w, SERVED_US_MAX), "producers are not served");
+    sim_run_for(w.sim, SERVED_US_MAX);
+    restart_without_checkpoint(&w);
+    SCENARIO_CHECK(plog_start(topic_log(&w)) == 1, "the trimmed record is back");
+    world_end(&w);
 }

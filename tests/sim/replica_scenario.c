@@ -224,6 +224,37 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
     replica_world_teardown(&w);
 }
 
+/* The start stays moved on the old leader although its entry is truncated. */
+SCENARIO(a_log_start_whose_entry_was_truncated_is_replicated_again, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    const struct sim_profile calm = sim_profile_calm();
+    uint64_t mark;
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    SCENARIO_CHECK(sim_run_until(run->sim, many_are_committed, &w, TROUBLE_US), "too few values");
+    struct replica_node_of *old = newest_leader(&w);
+
+    silence(&w, old, CUT_OFF);
+    struct core *c = replica_world_enter(old);
+    ASSERT(replica_start_set(&old->replica, 1, &mark) == OK);
+    replica_world_leave(c);
+    sim_run_for(run->sim, ELECTED_US);
+    sim_net_heal_all(run->sim);
+    sim_run_for(run->sim, ELECTED_US);
+    SCENARIO_CHECK(newest_leader(&w) != old && plog_start(old->replica.log) == 1,
+                   "the old leader has not been deposed with its new start");
+    c = replica_world_enter(newest_leader(&w));
+    replica_transfer_leadership(&newest_leader(&w)->replica, old->id);
+    replica_world_leave(c);
+    sim_run_for(run->sim, ELECTED_US);
+    SCENARIO_CHECK(newest_leader(&w) == old, "the old leader does not get the leadership back");
+    w.start = 1;
+    replica_world_check(&w);
+    replica_world_teardown(&w);
+}
+
 /* Simulates `others` more active replicas on the node's core, until the node restarts. */
 static void crowd(struct replica_node_of *n, uint32_t others)
 {
