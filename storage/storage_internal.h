@@ -242,7 +242,7 @@ struct plog {
     int64_t held_end;    /* if not 0, no segment that ends here or later is rewritten */
     struct { /* erasure of the records below the log start (storage/compaction/trimmed.c) */
         int64_t erased_to, seen_start;
-        uint64_t seen_us;
+        uint64_t seen_us, waited_us;
     } trimmed;
     bool compacting;
     bool compact_stop;     /* what is being compacted is gone */

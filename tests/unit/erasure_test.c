@@ -178,3 +178,30 @@ TEST(erasure_continues_after_a_journal_error)
         check_kept_after_power_loss(h, sim);
     }
 }
+
+TEST(restarts_do_not_postpone_the_erasure_of_a_trimmed_segment)
+{
+    enum { SEGMENT_MIB = 4, RESTARTS_MAX = 3 * SEGMENT_MIB, VALUE_BYTES = 1 << 16 };
+    struct sim *sim;
+    struct storage_host *h = started(&sim);
+    struct plog *l = h->logs[DELETED].log;
+
+    l->settings.segment_bytes = FILE_BYTES_MAX;
+    while (plog_bytes(l) < SEGMENT_MIB << 20) {
+        append(h, DELETED, VALUE_BYTES);
+    }
+    CHECK_OK(storage_start_set(h, DELETED, 1));
+    for (int i = 0; l->trimmed.erased_to == 0; i++) {
+        CHECK(i < RESTARTS_MAX);
+        CHECK_OK(storage_stop(h));
+        CHECK_OK(storage_start(h, 1));
+        struct store *s = h->stores[0];
+
+        s->config.erase_delay_us = (uint64_t)DELAY_S * SECOND_US;
+        s->config.erases_trimmed = true;
+        s->erasure.trimmed_us = env_now_us(s->env);
+        pass_seconds(h, 2 * DELAY_S);
+        l = h->logs[DELETED].log;
+    }
+    work_end(h, sim);
+}
