@@ -173,8 +173,8 @@ static bool is_entry(int kind)
            kind == INTERNAL_LOG_START || kind == INTERNAL_MIRROR;
 }
 
-enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
-                              struct plog_appended *out)
+static enum err append_internal(struct plog *l, const struct plog_internal *entry, bool is_urgent,
+                                struct plog_appended *out)
 {
     size_t len = entry->payload.len;
     struct buf batch;
@@ -188,33 +188,54 @@ enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
     buf_init(&batch, len + SEGMENT_HEADER_BATCH_BYTES_MAX);
     enum err e = build_entry(l, entry, &batch);
     if (e == OK) {
-        e = plog_append_measured(
-            l,
-            &(struct appending){.batches = buf_view(&batch),
-                                .epoch = entry->term,
-                                .time_ms = entry->wall_ms,
-                                .is_urgent = entry->kind == INTERNAL_TERM_START ||
-                                             entry->kind == INTERNAL_CONFIGURATION},
-            out);
+        e = plog_append_measured(l,
+                                 &(struct appending){.batches = buf_view(&batch),
+                                                     .epoch = entry->term,
+                                                     .time_ms = entry->wall_ms,
+                                                     .is_urgent = is_urgent},
+                                 out);
     }
     buf_deinit(&batch);
     return e;
 }
 
-enum err plog_append_start(struct plog *l, int64_t offset, int32_t term, int64_t wall_ms,
-                           struct plog_appended *out)
+enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
+                              struct plog_appended *out)
+{
+    return append_internal(
+        l, entry, entry->kind == INTERNAL_TERM_START || entry->kind == INTERNAL_CONFIGURATION, out);
+}
+
+static enum err append_start(struct plog *l, int64_t offset, struct plog_internal entry,
+                             bool is_urgent, struct plog_appended *out)
 {
     uint8_t payload[sizeof(offset)];
     struct wire_writer w = wire_writer_of(payload, sizeof(payload));
 
     ASSERT(offset >= 0 && offset <= l->end.offset);
     wire_put_u64(&w, (uint64_t)offset);
-    return plog_append_internal(l,
-                                &(struct plog_internal){.kind = INTERNAL_LOG_START,
-                                                        .payload = {payload, sizeof(payload)},
-                                                        .term = term,
-                                                        .wall_ms = wall_ms},
-                                out);
+    entry.kind = INTERNAL_LOG_START;
+    entry.payload = (struct bytes){payload, sizeof(payload)};
+    return append_internal(l, &entry, is_urgent, out);
+}
+
+enum err plog_append_start(struct plog *l, int64_t offset, int32_t term, int64_t wall_ms,
+                           struct plog_appended *out)
+{
+    return append_start(l, offset, (struct plog_internal){.term = term, .wall_ms = wall_ms}, false,
+                        out);
+}
+
+enum err plog_record_start(struct plog *l, int32_t term, int64_t wall_ms, bool is_urgent)
+{
+    struct plog_appended at;
+
+    if (!plog_takes_internal_entries(l) ||
+        l->start <= MAX(l->start_entry.offset, plog_offset_at(l, raft_first_index(l)))) {
+        return OK;
+    }
+    return append_start(l, l->start, (struct plog_internal){.term = term, .wall_ms = wall_ms},
+                        is_urgent, &at);
 }
 
 int64_t plog_start_said(const struct plog *l)
@@ -225,11 +246,6 @@ int64_t plog_start_said(const struct plog *l)
 struct plog_start_entry plog_start_entry(const struct plog *l)
 {
     return l->start_entry;
-}
-
-bool plog_start_needs_entry(const struct plog *l)
-{
-    return l->start > l->start_entry.offset && l->start > plog_offset_at(l, raft_first_index(l));
 }
 
 uint64_t plog_start_ticket(const struct plog *l)

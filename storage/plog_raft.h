@@ -64,9 +64,9 @@ struct plog_start_entry {
 /* Returns the entry with the highest log start, which other replicas get by copying this log. Both fields are 0 if there is none, or if a
  * restart, a reset or a truncation has made it unknown. */
 struct plog_start_entry plog_start_entry(const struct plog *l);
-/* True if the segments hold records below the log start, and no known entry marks them as deleted. They would return if the checkpoint
- * were lost. */
-bool plog_start_needs_entry(const struct plog *l);
+/* For an unreplicated log: appends an entry with the current log start if the segments hold records below it, and no known entry has it.
+ * Does nothing unless plog_takes_internal_entries(). An urgent entry is accepted like a term start. Returns the errors of plog_append_internal(). */
+enum err plog_record_start(struct plog *l, int32_t term, int64_t wall_ms, bool is_urgent);
 /* Returns the ticket of the last move of the log start, for plog_is_durable(). */
 uint64_t plog_start_ticket(const struct plog *l);
 

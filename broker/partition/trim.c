@@ -62,15 +62,19 @@ static enum kafka_error prepare(struct partition *p, const struct trim *t)
 }
 
 /* An entry would hide a lost end that still awaits its recovery, so a partition that holds writes gets none. */
-void trims_record_start(struct partition *p)
+static void record_start(struct partition *p, bool is_urgent)
 {
     const struct replica *r = &p->replica;
-    struct plog_appended at;
 
     if (!replica_is_replicated(r) && r->role.serving && r->awaited == NULL && p->machine == NULL &&
-        !p->holds_writes && plog_state(p->log) == OK && plog_start_needs_entry(p->log)) {
-        (void)plog_append_start(p->log, plog_start(p->log), r->role.epoch, p->core->wall_ms, &at);
+        !p->holds_writes) {
+        (void)plog_record_start(p->log, r->role.epoch, p->core->wall_ms, is_urgent);
     }
+}
+
+void trims_record_start(struct partition *p)
+{
+    record_start(p, false);
 }
 
 static enum err move_start(struct partition *p, struct trim *t)
@@ -79,7 +83,7 @@ static enum err move_start(struct partition *p, struct trim *t)
     enum err e = replica_start_set(&p->replica, t->local_start, &t->mark);
     observers_start_may_move(p, true);
     TRY(e);
-    trims_record_start(p);
+    record_start(p, true);
     if (plog_start(p->log) == plog_end(p->log)) { /* the log is empty: delete its last segment */
         (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, t->local_start);
     }

@@ -34,7 +34,7 @@ void trim_submit(struct request *rq, struct trim *t);
 /* Called on the partition's core when the log or its remote start has advanced. If `e` is an error, all waiting trims fail. */
 void trims_advance(struct partition *p, enum err e);
 /* Appends the log start to an unreplicated log that lacks it, so that the loss of its checkpoint does not bring deleted records back.
- * A trim must work on a full disk, where this fails, so each retention check calls it again. */
+ * A trim does that too, but must succeed even if the entry is refused. So each retention check calls this. */
 void trims_record_start(struct partition *p);
 /* Fails all waiting trims. Called when the partition is deleted or this replica loses leadership. */
 void trims_refuse(struct partition *p, enum kafka_error error);

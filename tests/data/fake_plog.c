@@ -296,21 +296,16 @@ int32_t plog_lost_epoch(const struct plog *l)
     return -1;
 }
 
-bool plog_start_needs_entry(const struct plog *l)
-{
-    return l->start > 0;
-}
-
 uint64_t plog_start_ticket(const struct plog *l)
 {
     return l->ticket;
 }
 
-enum err plog_append_start(struct plog *l, int64_t offset, int32_t term, int64_t wall_ms,
-                           struct plog_appended *out)
+enum err plog_record_start(struct plog *l, int32_t term, int64_t wall_ms, bool is_urgent)
 {
-    CHECK(offset == l->start && term >= 0 && wall_ms >= 0);
-    return plog_append_internal(l, NULL, out);
+    (void)is_urgent;
+    CHECK(term >= 0 && wall_ms >= 0);
+    return plog_append_internal(l, NULL, NULL);
 }
 
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,

@@ -8,6 +8,7 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/node_life.h"
+#include "broker/partition/maintenance.h"
 #include "broker/partition/partition.h"
 #include "protocol/batch_builder.h"
 #include "schema/create_topics.h"
@@ -426,14 +427,18 @@ SCENARIO(a_full_disk_is_emptied_by_a_core_without_a_reserve, SIM_FEW_SEEDS)
     play(run, true);
 }
 
-static struct plog *topic_log(const struct world *w)
+static struct partition *topic_partition(const struct world *w)
 {
     const struct image_topic *topic =
         image_topic_by_name(node_core(w->node, 0)->image, BYTES(TOPIC));
-    const struct partition *p = partition_find(
-        node_core(w->node, core_of_partition(w->node, &topic->id, 0)), &topic->id, 0);
 
-    return p->log;
+    return partition_find(node_core(w->node, core_of_partition(w->node, &topic->id, 0)), &topic->id,
+                          0);
+}
+
+static struct plog *topic_log(const struct world *w)
+{
+    return topic_partition(w)->log;
 }
 
 static bool is_trimmed(void *context)
@@ -459,15 +464,11 @@ static void restart_without_checkpoint(struct world *w)
     sim_run_for(w->sim, DOWN_US_MAX);
 }
 
-/* The trim frees no segment and cannot append its entry. The entry must follow once there is room. */
+/* The trim frees no segment, and the log has no room for its entry. */
 SCENARIO(a_trim_on_a_full_disk_survives_the_loss_of_the_checkpoint, SIM_FEW_SEEDS)
 {
     struct world w = world_begin(run, false);
 
-    SCENARIO_CHECK(config_set(w.config, BYTES("log.retention.check.interval.ms"), BYTES("1000"),
-                              CONFIG_FROM_SET) == OK,
-                   "config");
-    restart(&w);
     SCENARIO_CHECK(sim_run_until(w.sim, is_full, &w, FILLED_US_MAX), "the disk does not get full");
     w.client->trim_offset = 1;
     w.client->step = MAKES_ROOM;
@@ -477,7 +478,33 @@ SCENARIO(a_trim_on_a_full_disk_survives_the_loss_of_the_checkpoint, SIM_FEW_SEED
     }
     sim_disk_capacity_set(sim_node_disk(w.machine), 4ULL * DISK_BYTES_MAX);
     SCENARIO_CHECK(sim_run_until(w.sim, is_served, &w, SERVED_US_MAX), "producers are not served");
-    sim_run_for(w.sim, SERVED_US_MAX);
+    restart_without_checkpoint(&w);
+    SCENARIO_CHECK(plog_start(topic_log(&w)) == 1, "the trimmed record is back");
+    world_end(&w);
+}
+
+static bool has_records(void *context)
+{
+    const struct world *w = context;
+
+    return w->client->step == FILLS && plog_durable_end(topic_log(w)) > 1;
+}
+
+SCENARIO(a_retention_check_appends_a_log_start_that_has_no_entry, SIM_FEW_SEEDS)
+{
+    struct world w = world_begin(run, false);
+    uint64_t ticket;
+
+    sim_disk_capacity_set(sim_node_disk(w.machine), 4ULL * DISK_BYTES_MAX);
+    SCENARIO_CHECK(sim_run_until(w.sim, has_records, &w, FILLED_US_MAX), "nothing is produced");
+    w.client->step = IS_SERVED;
+    struct partition *p = topic_partition(&w);
+
+    (void)core_act_as(p->core);
+    ASSERT(plog_start_set(p->log, 1, &ticket) == OK);
+    maintenance_retain(p);
+    (void)core_act_as(NULL);
+    env_wake(p->core->env, p->core->poller);
     restart_without_checkpoint(&w);
     SCENARIO_CHECK(plog_start(topic_log(&w)) == 1, "the trimmed record is back");
     world_end(&w);
