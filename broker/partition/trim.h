@@ -26,7 +26,7 @@ struct trim {
     struct timer timer;
     bool waits;          /* an observer is not ready for the local start to move */
     int64_t local_start; /* the requested offset, which must hold before the trim succeeds */
-    uint64_t mark;       /* from replica_start_set(), for replica_start_holds() */
+    uint64_t mark;       /* for replica_start_holds() */
 };
 
 void trim_submit(struct request *rq, struct trim *t);

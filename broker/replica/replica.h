@@ -179,7 +179,8 @@ bool replica_has_committed(const struct replica *r, uint64_t index);
 /* Moves the log start to `offset` on all replicas. The offset must not exceed replica_committed(). Returns ERR_NOT_LEADER, or an error
  * of plog_start_set() or plog_append(). */
 enum err replica_start_set(struct replica *r, int64_t offset, uint64_t *mark);
-/* True once the new log start `offset` will survive a crash and a failover. `mark` comes from replica_start_set(). */
+/* True once the new log start `offset` will survive a crash and a failover. `mark` comes from replica_start_set() or
+ * replica_start_confirm(). */
 bool replica_start_holds(const struct replica *r, int64_t offset, uint64_t mark);
 /* Like replica_start_set(), for an offset that the local log start has reached already. That start may not be durable or committed yet. */
 enum err replica_start_confirm(struct replica *r, int64_t offset, uint64_t *mark);

@@ -464,7 +464,7 @@ static void restart_without_checkpoint(struct world *w)
     sim_run_for(w->sim, DOWN_US_MAX);
 }
 
-/* The trim frees no segment, and the log has no room for its entry. */
+/* The trim frees no segment, so the log still refuses records when it appends its start entry. */
 SCENARIO(a_trim_on_a_full_disk_survives_the_loss_of_the_checkpoint, SIM_FEW_SEEDS)
 {
     struct world w = world_begin(run, false);
