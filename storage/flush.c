@@ -558,8 +558,8 @@ void flush_add(struct plog *l)
         f->need = (struct room){.bytes = NEW_FILES * ROOM_BLOCK_BYTES + (f->upto - l->flushed_at),
                                 .files = NEW_FILES};
     }
-    f->sync_names = l->raft != NULL && !l->dir_synced;
-    f->witness = plog_note(l).len > 0;
+    f->witness = plog_note(l).len > 0 || f->checkpoint_start > 0;
+    f->sync_names = (l->raft != NULL || f->witness) && !l->dir_synced;
     f->covers_all = f->upto >= l->stable.at &&
                     (!l->must_checkpoint || (f->checkpoint.len > 0 && f->covers_control));
     bool pending = list_linked(&l->open_link) || list_linked(&l->flying_link);

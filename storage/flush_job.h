@@ -39,13 +39,14 @@ struct flush_job {
     struct buf index, checkpoint;
     bool
         sync_names; /* also sync the parent directories: the checkpoint may be the log's only file */
-    bool witness;   /* create the witness file after the checkpoint (recovery/witness.h) */
+    bool witness;   /* update the witness file after the checkpoint (recovery/witness.h) */
+    int64_t checkpoint_start;
     struct err_kept outcome;
 
     /* The core reads the remaining fields when the job is done. */
     uint64_t free_bytes; /* free disk space before the preallocation; 0: not measured */
     uint64_t checkpoint_at;
-    int64_t checkpoint_start, checkpoint_end;
+    int64_t checkpoint_end;
     bool covers_control; /* the checkpoint is newer than the truncations in the journal */
     bool covers_all; /* after this job the files hold everything that was durable in the journal */
     uint8_t head[];  /* memory of slices[0] */

@@ -24,6 +24,7 @@ static enum err remove_all(struct env *env, const char *dir)
 {
     struct buf names;
 
+    TRY(witness_lower_start(env, dir, 0));
     buf_init(&names, CHECKPOINT_BYTES_MAX);
     enum err e = segment_list(env, dir, &names, NULL);
     for (size_t at = 0; e == OK && at < names.len; at += sizeof(struct segment_name)) {
@@ -245,6 +246,7 @@ static void sync_directories(struct env *env, const struct flush_batch *b)
             err_keep(&f->outcome, ERR_IO);
         } else if (f->witness) {
             witness_make(env, f->dir);
+            witness_raise_start(env, f->dir, f->checkpoint_start);
         }
     }
     sync_set_deinit(&set);

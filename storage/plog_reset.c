@@ -157,6 +157,7 @@ static void take(struct plog *l, struct beginning *b)
     l->first_term = b->log.first_term;
     l->end = l->flying = l->stable = l->journaled = begin;
     l->start = l->clean_to = l->compact_end = l->checkpoint_taken_end = begin.offset;
+    l->checkpoint_taken_start = begin.offset;
     l->checkpoint_taken_at = begin.at;
     flush_cut(l, begin.at);
     l->checkpoint_at = begin.at;

@@ -7,6 +7,7 @@
  * FAILURE  A log that fails does not affect the others. Its entries are quarantined (failure.c).
  */
 #include "base/log.h"
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -89,7 +90,9 @@ static void checkpoint_rename(const struct plog *l)
     plog_dir(l, dir);
     if (checkpoint_publish(l->store->env, dir) != OK) {
         checkpoint_failed(l, err_crumb());
+        return;
     }
+    witness_raise_start(l->store->env, dir, l->start);
 }
 
 /* Syncs the checkpoints for which needs_sync() is true, and only then renames them into place. */

@@ -41,6 +41,7 @@ struct plog_move {
     char error[200];
     struct move_folder source, copy; /* change only between jobs */
     bool needs_witness;
+    int64_t log_start;                                                        /* for the witness */
     enum { REMOVE_NOTHING, REMOVE_COPY, REMOVE_SOURCE, REMOVE_BOTH } removes; /* when it is freed */
 
     struct store_job job;

@@ -156,6 +156,7 @@ static enum err make_live(const struct plog_move *m, struct move_folder f)
     move_folder_path(&f, path);
     if (m->needs_witness) {
         witness_make(m->job.env, path);
+        witness_raise_start(m->job.env, path, m->log_start);
     }
     return OK;
 }
@@ -198,9 +199,13 @@ static void arrived(struct plog_move *m, enum err e)
     }
 }
 
-/* The witness stays, in case the target is later replaced with an older copy. */
+/* The witness stays, in case the target is later replaced with an older copy. Its start would become outdated. */
 static enum err leave(struct plog_move *m)
 {
+    char path[ENV_PATH_BYTES];
+
+    move_folder_path(&m->source, path);
+    TRY(witness_lower_start(m->job.env, path, 0));
     return move_folder_rename(&m->source, FOLDER_LEFT);
 }
 
@@ -230,6 +235,7 @@ static void commit(struct plog_move *m)
     }
     m->state = MOVE_COMMITTING;
     m->needs_witness = witness_is_needed(l) || l->folder_lost;
+    m->log_start = l->start;
     move_hold_set(m, HOLD_WRITES);
     move_submit(m, m->source.store, leave, left);
 }

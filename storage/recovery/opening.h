@@ -39,8 +39,10 @@ struct opening {
     bool there; /* a checkpoint file exists */
     bool believed;
     bool has_lost_end_file;
-    bool control; /* a new checkpoint is needed, as after journal entries other than appends */
+    bool control;   /* a new checkpoint is needed, as after journal entries other than appends */
+    bool has_start; /* a valid checkpoint has provided `start` */
     int64_t start;
+    int64_t witnessed_start; /* see witness.h; 0 for the metadata log, which is never trimmed */
     struct segment_name empty_file; /* the only segment, if it is empty; base 0: none */
     struct redo_floor floor;
     int64_t now_ms; /* the stamp for data whose time is unknown */

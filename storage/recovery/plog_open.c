@@ -73,7 +73,7 @@ static enum err load_checkpoint(struct opening *o)
                  err_crumb());
     }
     o->there = e != ERR_NOT_FOUND;
-    o->believed = e == OK;
+    o->believed = o->has_start = e == OK;
     o->log->note_lost = o->there && e != OK;
     o->start = e == OK ? o->checkpoint.start_offset : 0;
     return OK;
@@ -99,7 +99,7 @@ static enum err take_reset(struct opening *o)
         TRY(reset_recover(o->log, o->entries, &o->checkpoint, &o->checkpoint_bytes, &anew));
     }
     if (anew) {
-        o->there = o->believed = true;
+        o->there = o->believed = o->has_start = true;
         o->start = o->checkpoint.start_offset;
         o->log->note_lost = false;
     }
@@ -496,6 +496,33 @@ static enum err recover_producers(struct opening *o, bool *is_done)
     return opening_recover_producers(o, first, &header);
 }
 
+/* The witness stands in for a lost checkpoint. If the log ends before that start, it has lost its end too. */
+static void take_witnessed_start(struct opening *o)
+{
+    struct plog *l = o->log;
+
+    if (!o->has_start) {
+        o->start = MAX(o->start, o->witnessed_start);
+        l->end_lost = l->end_lost || (l->damage == OK && l->end.offset < o->witnessed_start);
+    }
+}
+
+/* A restored or shortened log starts before its witness. The loss is saved first, because the witness may be its only evidence. */
+static enum err lower_witnessed_start(const struct opening *o)
+{
+    const struct plog *l = o->log;
+
+    if (o->witnessed_start <= l->start && !l->end_lost && !l->folder_lost) {
+        return OK;
+    }
+    if (l->start < MIN(o->witnessed_start, l->end.offset)) {
+        log_warn("the folder has records that were deleted earlier; trim it again if they must go",
+                 "dir=%s start_offset=%" PRId64 " earlier_start_offset=%" PRId64, o->dir, l->start,
+                 o->witnessed_start);
+    }
+    return witness_lower_start(o->env, o->dir, l->start);
+}
+
 static enum err open_steps(struct opening *o)
 {
     struct plog *l = o->log;
@@ -542,6 +569,7 @@ static enum err open_steps(struct opening *o)
     TRY(spill_at_open(l, true));
     TRY(drop_empty_last(o));
     l->end_lost = l->end.offset + l->end.delta < durable_end;
+    take_witnessed_start(o);
     int64_t first =
         list_empty(&l->segments)
             ? l->end.offset
@@ -566,16 +594,20 @@ static enum err open_log(struct store *s, struct plog *l)
         recovery_sync(r); /* the checkpoint of its last opening may not be renamed yet */
     }
     TRY(recovery_known(r, &l->key));
+    plog_dir(l, o.dir);
+    TRY(l->role == PLOG_METADATA ? OK : witness_read_start(s->env, o.dir, &o.witnessed_start));
     o.entries = recovery_log(r, &l->key);
     if (o.entries != NULL) {
         o.control = o.entries->rewrite_begun;
         o.entries->lacks_checkpoint = false; /* this opening writes it again */
     }
     o.now_ms = store_now(s).latest_ms;
-    plog_dir(l, o.dir);
     buf_init(&o.names, NAMES_BYTES_MAX);
     buf_init(&o.checkpoint_bytes, CHECKPOINT_BYTES_MAX);
     enum err e = open_steps(&o);
+    if (e == OK) {
+        e = lower_witnessed_start(&o);
+    }
     checkpoint_deinit(&o.checkpoint);
     buf_deinit(&o.checkpoint_bytes);
     buf_deinit(&o.names);

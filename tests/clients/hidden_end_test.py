@@ -101,6 +101,22 @@ def trimmed_records_stay_deleted_without_the_checkpoint():
             assert weir(node.at, "consume", "t", "-e")[0].split() == [f"r{i}" for i in range(start, RECORDS)]
 
 
+def trimmed_records_stay_deleted_without_the_entry_too():
+    """The entry with the start is the last batch of the log."""
+    for hides in False, True:
+        with Node() as node:
+            fill(node)
+            weir(node.at, "topic", "trim", "t", "--to", "2", "--yes")
+            node.stop()
+            [segment] = folder(node, "t").glob("*.log")
+            segment.write_bytes(segment.read_bytes()[:-4] + b"\xff" * 4)
+            if hides:
+                corrupt_header(folder(node, "t"), READABLE)
+            (folder(node, "t") / "checkpoint").unlink()
+            node.start()
+            assert attempt(node.at, "consume", "t", "-e").stdout.split() == [f"r{i}" for i in range(2, READABLE if hides else RECORDS)]
+
+
 def a_queue_keeps_its_position():
     def work(*options):
         return attempt(node.at, "share", "work", "workers", "t", "--idle-timeout", "2s", *options, "--", "cat")
@@ -170,6 +186,7 @@ tests.test(consumers_get_an_error_instead_of_the_end)
 tests.test(only_a_trim_to_the_end_discards_it)
 tests.test(records_after_known_corruption_stay_readable)
 tests.test(trimmed_records_stay_deleted_without_the_checkpoint)
+tests.test(trimmed_records_stay_deleted_without_the_entry_too)
 tests.test(a_queue_keeps_its_position)
 tests.test(a_coordinator_serves_no_older_state)
 tests.test(the_backup_takes_no_checkpoint_of_the_shorter_log)

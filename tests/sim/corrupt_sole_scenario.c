@@ -219,6 +219,19 @@ SCENARIO(a_corrupt_sole_replica_shows_no_shorter_log_until_it_is_trimmed, SIM_FE
     script_client_end(s.client);
 }
 
+/* The corruption hides the entry with the new start. */
+SCENARIO(a_corrupt_sole_replica_keeps_trimmed_records_deleted, SIM_FEW_SEEDS)
+{
+    struct sim_node *machine = sim_node_add(run->sim, "10.0.6.1");
+    struct sole s;
+
+    begin(&s, run);
+    SCENARIO_CHECK(trim(&s, machine, "1") == 0, "the trim fails");
+    restart_with_damage(&s, MARKER, AT_MAGIC);
+    (void)check_fetch(&s, FIRST, KAFKA_OFFSET_OUT_OF_RANGE);
+    script_client_end(s.client);
+}
+
 SCENARIO(a_corrupt_sole_replica_without_a_leader_gets_advice_that_works, SIM_FEW_SEEDS)
 {
     const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};

@@ -5,7 +5,9 @@
  */
 #include "broker/core/directories.h"
 #include "broker/partition/directory_moves.h"
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
+#include "tests/sim/command.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/script_log_dirs.h"
 #include "tests/sim/script_records.h"
@@ -373,6 +375,33 @@ SCENARIO(log_dir_moves_pass_one_that_falls_behind, SIM_FEW_SEEDS)
     }
     script_sleep(m.client, (uint64_t)5 * SECOND_US);
     check_one_copy(&m);
+    script_client_end(m.client);
+}
+
+static int64_t witnessed_start(const struct moving *m, const char *dir)
+{
+    int64_t start;
+
+    ASSERT(witness_read_start(sim_node_env(m->stage.brokers[0].machine), dir, &start) == OK);
+    return start;
+}
+
+SCENARIO(log_dir_moves_take_the_witnessed_start_along, SIM_FEW_SEEDS)
+{
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    char source[ENV_PATH_BYTES], target[ENV_PATH_BYTES];
+    struct moving m;
+
+    begin(&m, run, NULL);
+    append(&m, false);
+    SCENARIO_CHECK(command_run(&how, "topic trim " SOLE " --to 1 --yes -b 10.0.0.1").status == 0,
+                   "the trim fails");
+    plog_dir(replica(&m)->log, source);
+    (void)script_try_move(m.client, 0, &sole, "/a");
+    wait_for_moves(&m);
+    plog_dir(replica(&m)->log, target);
+    SCENARIO_CHECK(witnessed_start(&m, source) == 0 && witnessed_start(&m, target) == 1,
+                   "the start has not moved");
     script_client_end(m.client);
 }
 
