@@ -62,6 +62,10 @@ static void group_role_changed(void *context)
     r->copied_end = raft_group_copied_end(r->group, r->acks.copies);
     r->role = (struct replica_role){now.leader, now.term, now.serving};
     r->wants_new_id = now.wants_new_id;
+    /* The leadership may be back before the next call of replica_retire(). */
+    if (r->hands_over && now.leader >= 0 && now.leader != replica_node(r->id)) {
+        r->has_transferred_leadership = true;
+    }
     r->role_changed(r->context);
 }
 

@@ -224,17 +224,22 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
     replica_world_teardown(&w);
 }
 
+static struct replica_node_of *begin_calmly(struct replica_world *w)
+{
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(w->run->sim, &calm);
+    replica_world_set(w);
+    SCENARIO_CHECK(sim_run_until(w->run->sim, many_are_committed, w, TROUBLE_US), "too few values");
+    return newest_leader(w);
+}
+
 /* The start stays moved on the old leader although its entry is truncated. */
 SCENARIO(a_log_start_whose_entry_was_truncated_is_replicated_again, SIM_FEW_SEEDS)
 {
     struct replica_world w = {.run = run, .count = 3};
-    const struct sim_profile calm = sim_profile_calm();
+    struct replica_node_of *old = begin_calmly(&w);
     uint64_t mark;
-
-    sim_profile_set(run->sim, &calm);
-    replica_world_set(&w);
-    SCENARIO_CHECK(sim_run_until(run->sim, many_are_committed, &w, TROUBLE_US), "too few values");
-    struct replica_node_of *old = newest_leader(&w);
 
     silence(&w, old, CUT_OFF);
     struct core *c = replica_world_enter(old);
@@ -252,6 +257,77 @@ SCENARIO(a_log_start_whose_entry_was_truncated_is_replicated_again, SIM_FEW_SEED
     SCENARIO_CHECK(newest_leader(&w) == old, "the old leader does not get the leadership back");
     w.start = 1;
     replica_world_check(&w);
+    replica_world_teardown(&w);
+}
+
+/* A snapshot or retention gives a follower such a start. */
+SCENARIO(a_log_start_without_an_entry_is_replicated_by_a_new_leader, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    struct replica_node_of *old = begin_calmly(&w);
+    struct replica_node_of *next = &w.nodes[(old->number + 1) % w.count];
+    struct core *c = replica_world_enter(next);
+    uint64_t ticket;
+
+    ASSERT(plog_start_set(next->replica.log, 1, &ticket) == OK);
+    replica_world_leave(c);
+    c = replica_world_enter(old);
+    replica_transfer_leadership(&old->replica, next->id);
+    replica_world_leave(c);
+    sim_run_for(run->sim, ELECTED_US);
+    for (int i = 0; i < w.count; i++) {
+        SCENARIO_CHECK(plog_start(w.nodes[i].replica.log) == 1, "node %d keeps the record", i);
+    }
+    replica_world_teardown(&w);
+}
+
+SCENARIO(a_log_start_is_not_confirmed_without_a_majority, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    struct replica_node_of *leader = begin_calmly(&w);
+    struct replica *r = &leader->replica;
+    uint64_t mark;
+
+    silence(&w, leader, CUT_OFF);
+    struct core *c = replica_world_enter(leader);
+    ASSERT(replica_start_set(r, 1, &mark) == OK);
+    replica_world_leave(c);
+    sim_run_for(run->sim, AT_ONCE_US);
+    c = replica_world_enter(leader);
+    SCENARIO_CHECK(plog_start(r->log) == 1 && replica_start_confirm(r, 1, &mark) == OK &&
+                       !replica_start_holds(r, 1, mark),
+                   "a repeated trim does not wait");
+    const int64_t uncommitted = plog_written_end(r->log);
+
+    ASSERT(uncommitted > raft_group_committed(r->group) &&
+           plog_start_set(r->log, uncommitted, &mark) == OK);
+    SCENARIO_CHECK(replica_start_confirm(r, uncommitted, &mark) == ERR_NOT_LEADER,
+                   "an uncommitted start is replicated");
+    replica_world_leave(c);
+    replica_world_teardown(&w);
+}
+
+/* Each replica hands leadership over at most once, even if it comes back before the next call. */
+SCENARIO(replicas_that_retire_together_stop_passing_leadership_on, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 2 + (int)(run->seed % 2)};
+    const int32_t term = begin_calmly(&w)->replica.role.epoch;
+    int retired = 0;
+
+    for (uint64_t us = 0; us < ELECTED_US && retired < w.count; us += US_PER_MS) {
+        retired = 0;
+        for (int i = 0; i < w.count; i++) {
+            struct core *c = replica_world_enter(&w.nodes[i]);
+
+            retired += replica_retire(&w.nodes[i].replica);
+            replica_world_leave(c);
+        }
+        sim_run_for(run->sim, US_PER_MS);
+    }
+    const int32_t handovers = newest_leader(&w)->replica.role.epoch - term;
+
+    SCENARIO_CHECK(retired == w.count && handovers <= w.count, "%d have retired after %d handovers",
+                   retired, handovers);
     replica_world_teardown(&w);
 }
 
