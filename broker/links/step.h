@@ -53,7 +53,8 @@ struct step_context {
     void *state; /* the step's own; see link_step.state_bytes */
 
     /* The step sets these. */
-    int64_t count; /* how many things the link covers: topics, groups, ACLs, quotas or schemas */
+    int64_t
+        count; /* how many things the link covers: topics, groups, ACLs, quotas or schemas; -1: unknown */
     /* When the copied state was read, if that was in an earlier round; -1: nothing is copied yet. 0: now. */
     int64_t read_ms;
     void *kept; /* survives from round to round; NULL at first, and in a dry run */

@@ -346,6 +346,7 @@ static void audited(struct task *t)
     const struct bytes holder = schema_holder_of_link(&room, context->link);
 
     ASSERT(s->state == SCHEMAS_AUDITING);
+    context->count = -1; /* the source's registry has not been listed */
     if (!context->is_dry_run &&
         schema_reservation_of_link(context->image, context->link) == SCHEMA_IDS_RESERVED) {
         step_note(context,

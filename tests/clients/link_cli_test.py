@@ -76,6 +76,7 @@ def mistakes_are_explained(old, new, _):
     for pattern in ("a,b", "orders*", "*"):
         assert "not a list or a glob" in refusal(USAGE, "create", "x", "--source", old.at, "--topics", pattern)
     assert refusal(0, "create", "x", "--source", old.at, "--topics", r"_*e\..*", "--dry-run")
+    assert "schemas: not counted" in weir(new.at, "link", "create", "x", "--source", old.at, "--dry-run")[0]
     assert "regular expression" in refusal(REFUSED, "create", "x", "--source", old.at, "--topics", "(")
     assert "nothing" in refusal(REFUSED, "create", "x", "--source", old.at, "--skip", "acls,nothing")
     assert "replication factor" in refusal(USAGE, "create", "x", "--source", old.at, "-r", "0")
@@ -179,7 +180,8 @@ def stopped_topics_are_reported(old, new, _):
     weir(new.at, "link", "resume", "stop", "stop-lost", "--accept-loss")
     weir(new.at, "topic", "delete", "stop-new", "--yes")
     catch_up(new.at, "stop", "stop-lost", "stop-new")
-    assert (values(new.at, "stop-lost"), values(new.at, "stop-new")) == (["d"], ["other"])
+    assert values(new.at, "stop-new") == ["other"]
+    until(lambda: values(new.at, "stop-lost") == ["d"], "the log start, which follows with the next fetch")
     weir(new.at, "link", "delete", "stop", "--failover", "--yes")
 
 

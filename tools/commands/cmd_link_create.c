@@ -15,6 +15,8 @@ static void print_step(struct cli *c, const struct plan_link_response_step *step
     (void)printf("%.*s: ", BYTES_ARG(cli_plain(c->arena, step->name)));
     if (step->failure.len > 0) {
         (void)printf("failed: %.*s\n", BYTES_ARG(cli_plain(c->arena, step->failure)));
+    } else if (step->count < 0) {
+        (void)puts("not counted");
     } else {
         (void)printf("%" PRId64 "\n", step->count);
     }

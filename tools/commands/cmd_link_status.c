@@ -76,6 +76,8 @@ static void print_step(struct cli *c, const struct describe_links_response_step 
         print_field(c, label, arena_format(c->arena, "failed: %.*s", BYTES_ARG(step->failure)));
     } else if (bytes_equal(step->name, BYTES("checkpoint"))) {
         print_field(c, label, step->notes.len > 0 ? BYTES("leaves out some things:") : BYTES_NULL);
+    } else if (step->succeeded_ms >= 0 && step->count < 0) {
+        print_field(c, label, arena_format(c->arena, "not counted, checked %s ago", age));
     } else if (step->succeeded_ms >= 0) {
         print_field(c, label,
                     arena_format(c->arena, "%" PRId64 ", checked %s ago", step->count, age));
