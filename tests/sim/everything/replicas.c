@@ -3,13 +3,17 @@
  * CHECKED  In the end every node is ready, no reassignment is left, and every replica is a voter, is not corrupt, and has all that
  *          its leader has committed. Health reports a node that is down, a partition without a leader, and a replica that is known
  *          to be corrupt or does not advance. Without faults, a corrupt replica does not get leadership back.
+ *          The start in a replica's witness hides no record.
  */
 #include "tests/sim/everything/replicas.h"
 
 #include "broker/controller/readiness.h"
 #include "broker/core/node.h"
 #include "schema/alter_partition_reassignments.h"
+#include "storage/plog_raft.h"
+#include "storage/recovery/witness.h"
 #include "storage/scrub.h"
+#include "storage/storage_internal.h"
 
 enum {
     NO_LEADER_GRACE_US = 15 * SECOND_US, /* longer than the controller needs to fence a broker */
@@ -302,5 +306,37 @@ static void problems(struct world *w, void *state)
     }
 }
 
-const struct part replicas_part = {
-    .state_bytes = sizeof(struct replicas), .draw = draw, .problems = problems, .pending = pending};
+static void check_witness(const struct world *w, const struct partition *p, int broker)
+{
+    char dir[ENV_PATH_BYTES];
+    int64_t start;
+
+    plog_dir(p->log, dir);
+    SCENARIO_CHECK(
+        witness_read_start(sim_node_env(w->cluster.brokers[broker].machine), dir, &start) == OK &&
+            start <= MAX(plog_start(p->log), plog_start_said(p->log)),
+        "the witness of %s is unreadable or ahead of its log", dir);
+}
+
+static void verify(struct world *w, void *state)
+{
+    const struct image *image = replicas_image(w);
+    struct view v = {0};
+
+    (void)state;
+    for (int32_t at = 0; next_view(w, image, &at, &v);) {
+        for (int32_t i = 0; i < v.wanted->replica_count; i++) {
+            const struct partition *p = replica_at(w, &v, i);
+
+            if (p != NULL) {
+                check_witness(w, p, v.wanted->replicas[i]);
+            }
+        }
+    }
+}
+
+const struct part replicas_part = {.state_bytes = sizeof(struct replicas),
+                                   .draw = draw,
+                                   .problems = problems,
+                                   .pending = pending,
+                                   .verify = verify};
