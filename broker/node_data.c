@@ -295,6 +295,15 @@ static enum err logs_open_charged(struct node *n, struct home *home)
     return e;
 }
 
+void node_data_follow_level(struct core *c)
+{
+    if (c->store != NULL && c->image != NULL && image_allows(c->image, FEATURE_LEVEL_8)) {
+        core_for_each_store (c, store) {
+            store_witness_starts(store);
+        }
+    }
+}
+
 enum err node_data_open(struct node *n)
 {
     struct home home;
@@ -317,6 +326,9 @@ enum err node_data_open(struct node *n)
     e = logs_open_charged(n, &home);
     (void)core_act_as(NULL);
     TRY(e);
+    for (int i = 0; i < n->core_count; i++) {
+        node_data_follow_level(node_core(n, i));
+    }
     TRY(directories_end_recovery(n));
     struct store_recovery *r = n->recovery;
     n->recovery = NULL;

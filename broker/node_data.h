@@ -1,4 +1,4 @@
-/* broker/node_data.h: opens the stored data of a node. Internal to node_life.c, which calls it while no core runs. */
+/* broker/node_data.h: opens the stored data of a node. Unless noted, node_life.c calls these functions while no core runs. */
 #pragma once
 
 #include "broker/core/node.h"
@@ -11,3 +11,5 @@ enum err node_data_open(struct node *n);
 /* Blocks. Counts an unclean shutdown that startup had no room to save, because clients wait for the highest leader epoch that they have
  * seen. Only logs a failure. */
 void node_data_save_unclean_end(const struct node *n);
+/* Lets the core's stores use what the feature level of its image allows. The core calls it when its image changes. */
+void node_data_follow_level(struct core *c);

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "storage/flush_job.h"
 #include "storage/producers/spill.h"
+#include "storage/recovery/witness.h"
 
 enum {
     GATHER_US = 100 * 1000,
@@ -558,7 +559,8 @@ void flush_add(struct plog *l)
         f->need = (struct room){.bytes = NEW_FILES * ROOM_BLOCK_BYTES + (f->upto - l->flushed_at),
                                 .files = NEW_FILES};
     }
-    f->witness = plog_note(l).len > 0 || f->checkpoint_start > 0;
+    f->witness_start = witness_start_of(l, f->checkpoint_start);
+    f->witness = plog_note(l).len > 0 || f->witness_start > 0;
     f->sync_names = (l->raft != NULL || f->witness) && !l->dir_synced;
     f->covers_all = f->upto >= l->stable.at &&
                     (!l->must_checkpoint || (f->checkpoint.len > 0 && f->covers_control));

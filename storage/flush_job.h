@@ -40,13 +40,13 @@ struct flush_job {
     bool
         sync_names; /* also sync the parent directories: the checkpoint may be the log's only file */
     bool witness;   /* update the witness file after the checkpoint (recovery/witness.h) */
-    int64_t checkpoint_start;
+    int64_t witness_start; /* from witness_start_of() */
     struct err_kept outcome;
 
     /* The core reads the remaining fields when the job is done. */
     uint64_t free_bytes; /* free disk space before the preallocation; 0: not measured */
     uint64_t checkpoint_at;
-    int64_t checkpoint_end;
+    int64_t checkpoint_start, checkpoint_end;
     bool covers_control; /* the checkpoint is newer than the truncations in the journal */
     bool covers_all; /* after this job the files hold everything that was durable in the journal */
     uint8_t head[];  /* memory of slices[0] */

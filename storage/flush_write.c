@@ -246,7 +246,7 @@ static void sync_directories(struct env *env, const struct flush_batch *b)
             err_keep(&f->outcome, ERR_IO);
         } else if (f->witness) {
             witness_make(env, f->dir);
-            witness_raise_start(env, f->dir, f->checkpoint_start);
+            witness_raise_start(env, f->dir, f->witness_start);
         }
     }
     sync_set_deinit(&set);

@@ -2,6 +2,7 @@
  *
  * OWNER    No state. Helpers call them, and so do startup and shutdown.
  */
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -15,9 +16,11 @@ enum err log_dirs_make(struct env *env, const char *dir)
 {
     char path[ENV_PATH_BYTES];
     const char *slash = strrchr(dir, '/');
-    enum err e = env_mkdir(env, dir);
 
     ASSERT(slash != NULL);
+    TRY(witness_lower_start(env, dir, 0)); /* it may have the start of a lost folder */
+    enum err e = env_mkdir(env, dir);
+
     (void)snprintf(path, sizeof(path), "%.*s", (int)(slash - dir), dir);
     for (int tries = 0; e == ERR_NOT_FOUND && tries < MAKE_TRIES_MAX; tries++) {
         TRY(env_mkdir(env, path));

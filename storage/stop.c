@@ -92,7 +92,7 @@ static void checkpoint_rename(const struct plog *l)
         checkpoint_failed(l, err_crumb());
         return;
     }
-    witness_raise_start(l->store->env, dir, l->start);
+    witness_raise_start(l->store->env, dir, witness_start_of(l, l->start));
 }
 
 /* Syncs the checkpoints for which needs_sync() is true, and only then renames them into place. */

@@ -126,6 +126,11 @@ size_t store_dirty_max(const struct store *s)
     return (size_t)MIN((uint64_t)s->config.memory_bytes_max / 2, reserve_dirty_max(s));
 }
 
+void store_witness_starts(struct store *s)
+{
+    s->config.witnesses_starts = true;
+}
+
 void store_memory_set(struct store *s, size_t memory_bytes_max, size_t state_bytes_max)
 {
     s->config.memory_bytes_max = memory_bytes_max;

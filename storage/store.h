@@ -47,7 +47,8 @@ struct store_config {
 
     /* storage/journal/erasure.h. The delay from a deletion until the records are erased; 0: never. */
     uint64_t erase_delay_us;
-    bool erases_trimmed; /* also from a segment that the log start has passed only in part */
+    bool erases_trimmed;   /* also from a segment that the log start has passed only in part */
+    bool witnesses_starts; /* see store_witness_starts() */
     /* storage/scrub.h. The stores of a disk share the rate; 0: off. */
     uint64_t scrub_bytes_per_second, scrub_interval_us;
 
@@ -96,6 +97,9 @@ void store_free(struct store *s);
 /* Other bounds than in the config from now on: for chunks, and for what the logs keep beside them (samples of
  * where offsets stand, producers, segments). Past the latter, samples are fewer. */
 void store_memory_set(struct store *s, size_t memory_bytes_max, size_t state_bytes_max);
+/* From now on, each log's start is also saved outside its folder (recovery/witness.h). Call it once no older build can use the
+ * directory, because such a build would not lower that copy. */
+void store_witness_starts(struct store *s);
 size_t store_state_bytes(const struct store *s);
 /* The memory of all chunks, dirty and clean. */
 size_t store_cache_bytes(const struct store *s);

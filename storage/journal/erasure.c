@@ -16,15 +16,20 @@
 
 #include <stdio.h>
 
-enum { NAMES_BYTES_MAX = 1 << 20, KEYS_BYTES_MAX = 64 << 20 };
+enum {
+    NAMES_BYTES_MAX = 1 << 20,
+    KEYS_BYTES_MAX = 64 << 20,
+    FIRST_CHECK_US_MAX = 60 * 1000 * 1000
+};
 
 void erasure_init(struct store *s)
 {
+    const uint64_t wait_us = MIN(s->config.erase_delay_us, (uint64_t)FIRST_CHECK_US_MAX);
     struct erasure *e = &s->erasure;
 
-    /* The previous process may have stopped with trimmed records still in its segments. */
-    *e = (struct erasure){
-        .trimmed_us = s->config.erases_trimmed ? env_now_us(s->env) + s->config.erase_delay_us : 0};
+    /* The previous process may have left trimmed records in its segments. This one may not run for a whole delay either. */
+    *e =
+        (struct erasure){.trimmed_us = s->config.erases_trimmed ? env_now_us(s->env) + wait_us : 0};
     buf_init(&e->deleted_keys, KEYS_BYTES_MAX);
 }
 

@@ -132,7 +132,12 @@ static void copy_made(struct plog_move *m, enum err e)
 /* Startup takes a copy without a source for a sign of lost data. */
 static enum err make_source(struct plog_move *m)
 {
-    return move_folder_make(&m->source);
+    char path[ENV_PATH_BYTES];
+
+    TRY(move_folder_make(&m->source)); /* this clears the start in the witness */
+    move_folder_path(&m->source, path);
+    witness_raise_start(m->job.env, path, m->log_start);
+    return OK;
 }
 
 static void source_made(struct plog_move *m, enum err e)
@@ -149,11 +154,13 @@ static void source_made(struct plog_move *m, enum err e)
 
 static enum err make_live(const struct plog_move *m, struct move_folder f)
 {
+    struct move_folder live = f;
     char path[ENV_PATH_BYTES];
 
+    live.kind = FOLDER_LIVE;
+    move_folder_path(&live, path);
+    TRY(witness_lower_start(m->job.env, path, 0)); /* it may have the start of a lost folder */
     TRY(move_folder_rename(&f, FOLDER_LIVE));
-    f.kind = FOLDER_LIVE;
-    move_folder_path(&f, path);
     if (m->needs_witness) {
         witness_make(m->job.env, path);
         witness_raise_start(m->job.env, path, m->log_start);
@@ -235,7 +242,7 @@ static void commit(struct plog_move *m)
     }
     m->state = MOVE_COMMITTING;
     m->needs_witness = witness_is_needed(l) || l->folder_lost;
-    m->log_start = l->start;
+    m->log_start = witness_start_of(l, l->checkpoint_start);
     move_hold_set(m, HOLD_WRITES);
     move_submit(m, m->source.store, leave, left);
 }
@@ -406,6 +413,7 @@ void plog_move_step(struct plog_move *m, size_t piece_bytes)
         move_hold_set(m, HOLD_COMPACTION);
     }
     if (m->state == MOVE_PREPARING) {
+        m->log_start = witness_start_of(m->config.log, m->config.log->checkpoint_start);
         move_submit(m, m->source.store, make_source, source_made);
     } else if (m->state == MOVE_PAUSED) {
         step_paused(m);

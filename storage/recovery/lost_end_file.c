@@ -2,8 +2,8 @@
  *
  * The file names the remaining end, so it expires with the next record. The log's owner has until then to handle the loss, however often
  * the node restarts. The content is a version, a CRC-32C, the end offset, the count of internal entries and the lost epoch.
- * plog_mark_replaced() does not know the end, so it writes REPLACED instead. So does an operator who restores the folder
- * (docs/recovery.md), so a file of any other size than FILE_BYTES counts as that mark.
+ * plog_mark_replaced() does not know the end, so it writes CHANGED instead. An operator who restores the folder writes another text
+ * (docs/recovery.md), so a file of any other size than FILE_BYTES counts as a mark.
  */
 #include "base/crc32c.h"
 #include "base/durable_file.h"
@@ -13,7 +13,7 @@
 #include "storage/plog_task.h"
 #include "storage/recovery/opening.h"
 
-#define REPLACED BYTES("replaced\n")
+#define CHANGED BYTES("changed\n")
 
 enum { VERSION = 1, CRC_AT = 4, OFFSET_AT = 8, DELTA_AT = 16, EPOCH_AT = 24, FILE_BYTES = 28 };
 
@@ -89,7 +89,17 @@ enum err opening_remember_lost_end(const struct opening *o)
 
 enum err plog_mark_replaced(struct env *env, const char *dir)
 {
-    return small_file_write(env, dir, LOST_END_FILE, REPLACED);
+    return folder_is_marked_restored(env, dir) ? OK
+                                               : small_file_write(env, dir, LOST_END_FILE, CHANGED);
+}
+
+bool folder_is_marked_restored(struct env *env, const char *dir)
+{
+    uint8_t at[FILE_BYTES + 1];
+    size_t len;
+
+    return small_file_read(env, dir, LOST_END_FILE, at, sizeof(at), &len) == OK &&
+           len != FILE_BYTES && !bytes_equal((struct bytes){at, len}, CHANGED);
 }
 
 bool folder_is_marked_replaced(struct env *env, const char *dir)

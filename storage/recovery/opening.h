@@ -42,7 +42,7 @@ struct opening {
     bool control;   /* a new checkpoint is needed, as after journal entries other than appends */
     bool has_start; /* a valid checkpoint has provided `start` */
     int64_t start;
-    int64_t witnessed_start; /* see witness.h; 0 for the metadata log, which is never trimmed */
+    int64_t witnessed_start;        /* see witness.h; 0: none applies */
     struct segment_name empty_file; /* the only segment, if it is empty; base 0: none */
     struct redo_floor floor;
     int64_t now_ms; /* the stamp for data whose time is unknown */
@@ -112,3 +112,5 @@ void opening_mark_corrupt(struct opening *o, struct segment *g);
 enum err opening_remember_lost_end(const struct opening *o);
 /* Blocks. True if the log has the mark of plog_mark_replaced(), and has not been opened since. */
 bool folder_is_marked_replaced(struct env *env, const char *dir);
+/* Blocks. The same, but only if an operator has written the mark. Without that, a changed folder may just be damaged. */
+bool folder_is_marked_restored(struct env *env, const char *dir);

@@ -496,31 +496,39 @@ static enum err recover_producers(struct opening *o, bool *is_done)
     return opening_recover_producers(o, first, &header);
 }
 
+/* The saved start belongs to the folder that the log had last. A new folder has none (log_dirs_make()), nor has a restored one. */
+static enum err read_witnessed_start(struct opening *o)
+{
+    if (!o->log->dir_made || o->log->role == PLOG_METADATA) {
+        return OK;
+    }
+    return o->has_lost_end_file && folder_is_marked_restored(o->env, o->dir)
+               ? witness_lower_start(o->env, o->dir, 0)
+               : witness_read_start(o->env, o->dir, &o->witnessed_start);
+}
+
 /* The witness stands in for a lost checkpoint. If the log ends before that start, it has lost its end too. */
-static void take_witnessed_start(struct opening *o)
+static void take_witnessed_start(struct opening *o, int64_t first)
 {
     struct plog *l = o->log;
 
-    if (!o->has_start) {
-        o->start = MAX(o->start, o->witnessed_start);
-        l->end_lost = l->end_lost || (l->damage == OK && l->end.offset < o->witnessed_start);
+    if (o->has_start || o->witnessed_start <= MAX(MAX(o->start, l->start_said), first)) {
+        return;
     }
+    log_warn("the log start is missing in the folder; using the copy in replicas/",
+             "dir=%s start_offset=%" PRId64, o->dir, o->witnessed_start);
+    o->start = o->witnessed_start;
+    l->end_lost = l->end_lost || (l->damage == OK && l->end.offset < o->start);
 }
 
-/* A restored or shortened log starts before its witness. The loss is saved first, because the witness may be its only evidence. */
+/* A shortened log starts before its witness. Call this after the loss is saved, because the witness may be its only evidence. */
 static enum err lower_witnessed_start(const struct opening *o)
 {
     const struct plog *l = o->log;
 
-    if (o->witnessed_start <= l->start && !l->end_lost && !l->folder_lost) {
-        return OK;
-    }
-    if (l->start < MIN(o->witnessed_start, l->end.offset)) {
-        log_warn("the folder has records that were deleted earlier; trim it again if they must go",
-                 "dir=%s start_offset=%" PRId64 " earlier_start_offset=%" PRId64, o->dir, l->start,
-                 o->witnessed_start);
-    }
-    return witness_lower_start(o->env, o->dir, l->start);
+    return o->witnessed_start > l->start || l->end_lost || l->folder_lost
+               ? witness_lower_start(o->env, o->dir, l->start)
+               : OK;
 }
 
 static enum err open_steps(struct opening *o)
@@ -532,6 +540,7 @@ static enum err open_steps(struct opening *o)
     if (l->dir_made) {
         TRY(load_checkpoint(o));
     }
+    TRY(read_witnessed_start(o));
     TRY(take_reset(o));
     l->folder_lost = !o->there && opening_name_count(o) == 0 && !o->has_lost_end_file &&
                      witness_is_there(o->env, o->dir);
@@ -569,11 +578,11 @@ static enum err open_steps(struct opening *o)
     TRY(spill_at_open(l, true));
     TRY(drop_empty_last(o));
     l->end_lost = l->end.offset + l->end.delta < durable_end;
-    take_witnessed_start(o);
     int64_t first =
         list_empty(&l->segments)
             ? l->end.offset
             : CONTAINER_OF(list_first(&l->segments), struct segment, link)->summary.base_offset;
+    take_witnessed_start(o, first);
     l->start = MIN(MAX(MAX(o->start, l->start_said), first), l->end.offset);
     TRY(find_first_term(o));
     l->clean_to = l->compact_end = compaction_clean_to(l);
@@ -594,14 +603,13 @@ static enum err open_log(struct store *s, struct plog *l)
         recovery_sync(r); /* the checkpoint of its last opening may not be renamed yet */
     }
     TRY(recovery_known(r, &l->key));
-    plog_dir(l, o.dir);
-    TRY(l->role == PLOG_METADATA ? OK : witness_read_start(s->env, o.dir, &o.witnessed_start));
     o.entries = recovery_log(r, &l->key);
     if (o.entries != NULL) {
         o.control = o.entries->rewrite_begun;
         o.entries->lacks_checkpoint = false; /* this opening writes it again */
     }
     o.now_ms = store_now(s).latest_ms;
+    plog_dir(l, o.dir);
     buf_init(&o.names, NAMES_BYTES_MAX);
     buf_init(&o.checkpoint_bytes, CHECKPOINT_BYTES_MAX);
     enum err e = open_steps(&o);

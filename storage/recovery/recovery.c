@@ -439,7 +439,7 @@ void recovery_make_witnesses(const struct store_recovery *r, const struct store 
         }
         plog_dir(l, dir);
         witness_make(s->env, dir);
-        witness_raise_start(s->env, dir, l->start);
+        witness_raise_start(s->env, dir, witness_start_of(l, l->start));
     }
 }
 

@@ -45,6 +45,11 @@ bool witness_is_needed(const struct plog *l)
     return plog_note(l).len > 0 || (l->role != PLOG_METADATA && l->flushed_at > LOG_AT_FIRST);
 }
 
+int64_t witness_start_of(const struct plog *l, int64_t checkpoint_start)
+{
+    return l->store->config.witnesses_starts && l->role != PLOG_METADATA ? checkpoint_start : 0;
+}
+
 void witness_make(struct env *env, const char *dir)
 {
     struct witness w;

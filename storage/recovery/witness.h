@@ -17,6 +17,8 @@ struct plog;
 
 /* True for a log with a vote, and for one with records in its files. It does not block. */
 bool witness_is_needed(const struct plog *l);
+/* Returns the start that the log's witness may get, given that of its newest checkpoint; 0: none. It does not block. */
+int64_t witness_start_of(const struct plog *l, int64_t checkpoint_start);
 /* Call only after the directory and a checkpoint or segment in it are durable. The witness is not synced and errors are ignored, because the
  * next startup creates it again. */
 void witness_make(struct env *env, const char *dir);

@@ -71,7 +71,8 @@ def only_a_trim_to_the_end_discards_it():
         restart_with_hidden_end(node)
         assert "--to end" in output(node, "topic", "trim", "t", "--to", "1", "--yes")
         assert rows(node.at, "topic", "trim", "t", "--to", "end", "--dry-run")[0]["deleted"] is None
-        assert rows(node.at, "topic", "trim", "t", "--to", "end", "--yes")[0]["start"] == READABLE
+        [trimmed] = rows(node.at, "topic", "trim", "t", "--to", "end", "--yes")
+        assert (trimmed["start"], trimmed["deleted"]) == (READABLE, None)
         retry(node.at, "produce", "t", "new")
         assert weir(node.at, "consume", "t", "-e")[0].split() == ["new"]
 
@@ -181,6 +182,17 @@ def a_trim_of_a_tiered_log_keeps_the_later_uploads():
         assert weir(node.at, "consume", "t", "-e")[0].split() == [f"r{i}" for i in range(READABLE, RECORDS)]
 
 
+def a_trimmed_tiered_log_can_be_trimmed_to_its_hidden_end():
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as store, Node(f"weir.remote.url=file://{store}", *STORE) as node:
+        fill(node, "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0")
+        until(lambda: any(f"r{RECORDS - 1}".encode() in path.read_bytes() for path in Path(store).rglob("*") if path.is_file()))
+        weir(node.at, "topic", "trim", "t", "--to", "1", "--yes")
+        restart_with_hidden_end(node)
+        until(lambda: 'cause="corruption hides the end' in node.log_of_this_start())
+        weir(node.at, "topic", "trim", "t", "--to", "end", "--yes")
+        assert weir(node.at, "consume", "t", "-e")[0].split() == [f"r{i}" for i in range(READABLE, RECORDS)]
+
+
 tests = Tests()
 tests.test(consumers_get_an_error_instead_of_the_end)
 tests.test(only_a_trim_to_the_end_discards_it)
@@ -191,4 +203,5 @@ tests.test(a_queue_keeps_its_position)
 tests.test(a_coordinator_serves_no_older_state)
 tests.test(the_backup_takes_no_checkpoint_of_the_shorter_log)
 tests.test(a_trim_of_a_tiered_log_keeps_the_later_uploads)
+tests.test(a_trimmed_tiered_log_can_be_trimmed_to_its_hidden_end)
 tests.end()

@@ -402,6 +402,10 @@ SCENARIO(log_dir_moves_take_the_witnessed_start_along, SIM_FEW_SEEDS)
     plog_dir(replica(&m)->log, target);
     SCENARIO_CHECK(witnessed_start(&m, source) == 0 && witnessed_start(&m, target) == 1,
                    "the start has not moved");
+    witness_raise_start(sim_node_env(m.stage.brokers[0].machine), source, 2);
+    (void)script_try_move(m.client, 0, &sole, "/b");
+    wait_for_moves(&m);
+    SCENARIO_CHECK(witnessed_start(&m, source) == 1, "the start of a lost folder stays");
     script_client_end(m.client);
 }
 

@@ -246,6 +246,7 @@ static enum err start_stores(struct storage_host *h, struct store_recovery *r)
                                  .upgrade = h->upgrade,
                                  .bypass_bytes = h->bypass_bytes,
                                  .freed_bytes = h->freed_bytes,
+                                 .witnesses_starts = true,
                                  .recovery = r,
                                  .read_lane = h->read_lane};
         TRY(store_new(&c, &h->stores[i]));

@@ -182,6 +182,7 @@ TEST(erasure_continues_after_a_journal_error)
 TEST(restarts_do_not_postpone_the_erasure_of_a_trimmed_segment)
 {
     enum { SEGMENT_MIB = 4, RESTARTS_MAX = 3 * SEGMENT_MIB, VALUE_BYTES = 1 << 16 };
+    enum { LONG_DELAY_S = 600, UPTIME_S = 500 };
     struct sim *sim;
     struct storage_host *h = started(&sim);
     struct plog *l = h->logs[DELETED].log;
@@ -197,10 +198,11 @@ TEST(restarts_do_not_postpone_the_erasure_of_a_trimmed_segment)
         CHECK_OK(storage_start(h, 1));
         struct store *s = h->stores[0];
 
-        s->config.erase_delay_us = (uint64_t)DELAY_S * SECOND_US;
+        s->config.erase_delay_us = (uint64_t)LONG_DELAY_S * SECOND_US;
         s->config.erases_trimmed = true;
-        s->erasure.trimmed_us = env_now_us(s->env);
-        pass_seconds(h, 2 * DELAY_S);
+        erasure_deinit(&s->erasure);
+        erasure_init(s);
+        pass_seconds(h, UPTIME_S);
         l = h->logs[DELETED].log;
     }
     work_end(h, sim);

@@ -231,6 +231,52 @@ TEST(a_restored_checkpoint_replaces_the_witnessed_start)
     end(&f);
 }
 
+TEST(only_the_mark_of_an_operator_undoes_a_trim)
+{
+    for (int is_restored = 0; is_restored < 2; is_restored++) {
+        struct fixture f;
+
+        begin(&f);
+        trim_to(&f, START);
+        stop(&f);
+        remove_checkpoint(&f);
+        if (is_restored == 1) {
+            CHECK_OK(small_file_write(env_of(&f), f.dir, "lost-end", BYTES("replaced\n")));
+        }
+        CHECK_OK(plog_mark_replaced(env_of(&f), f.dir));
+        CHECK_OK(storage_start(f.host, 1));
+        CHECK_EQ(plog_start(log_of(&f)), is_restored == 1 ? 0 : START);
+        CHECK_EQ(saved_start(&f), plog_start(log_of(&f)));
+        end(&f);
+    }
+}
+
+TEST(a_new_folder_has_no_witnessed_start)
+{
+    struct fixture f;
+
+    begin(&f);
+    trim_to(&f, START);
+    stop(&f);
+    remove_files(&f);
+    CHECK_OK(env_rmdir(env_of(&f), f.dir));
+    CHECK_OK(log_dirs_make(env_of(&f), f.dir));
+    CHECK_EQ(saved_start(&f), 0);
+    end(&f);
+}
+
+TEST(no_start_is_witnessed_while_an_older_build_may_return)
+{
+    struct fixture f;
+
+    begin(&f);
+    f.host->stores[0]->config.witnesses_starts = false;
+    trim_to(&f, START);
+    stop(&f);
+    CHECK_EQ(saved_start(&f), 0);
+    end(&f);
+}
+
 TEST(a_reset_to_an_earlier_offset_lowers_the_witnessed_start)
 {
     struct fixture f;

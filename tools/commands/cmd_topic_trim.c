@@ -20,7 +20,7 @@ enum { TO_HIGH_WATERMARK = -1 };
 struct cut {
     struct bytes topic;
     int32_t partition, leader;
-    int64_t start, to;
+    int64_t start, to; /* start: -1 if the end is hidden */
     enum kafka_error error;
 };
 
@@ -70,12 +70,31 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
                           why);
 }
 
+/* A tiered partition whose end is hidden may know its start only after the trim, so it is asked for its end again. */
+static int query_starts(struct trimming *t, const struct metadata_response_topic *topic,
+                        const struct cluster_offset *ends, struct cluster_offset **out)
+{
+    struct cli *c = t->cli;
+    struct cluster_offset *starts = cluster_offsets_of(c->arena, topic, CLUSTER_OFFSET_START);
+
+    if (starts == NULL) {
+        return cli_check(c, fail(ERR_NOMEM, "out of memory for offsets"), "offsets");
+    }
+    for (int32_t i = 0; i < topic->partitions.len; i++) {
+        starts[i].at = ends[i].error == KAFKA_CORRUPT_MESSAGE ? CLUSTER_OFFSET_END : starts[i].at;
+    }
+    *out = starts;
+    return cli_check(
+        c, cluster_offsets(c->client, c->arena, starts, topic->partitions.len, CLUSTER_READ_ALL),
+        "offsets");
+}
+
 static int plan_topic(struct trimming *t, const struct metadata_response_topic *topic)
 {
     struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
 
-    CLI_TRY(query_offsets(t->cli, topic, CLUSTER_OFFSET_START, &starts));
     CLI_TRY(query_offsets(t->cli, topic, CLUSTER_OFFSET_END, &ends));
+    CLI_TRY(query_starts(t, topic, ends, &starts));
     if (t->to.kind == CLI_POSITION_TIME) {
         CLI_TRY(query_offsets(t->cli, topic, t->to.value, &times));
     } else {
@@ -89,15 +108,15 @@ static int plan_topic(struct trimming *t, const struct metadata_response_topic *
             t->to.kind == CLI_POSITION_END && ends[i].error == KAFKA_CORRUPT_MESSAGE;
         enum kafka_error error = ends[i].error != KAFKA_NONE ? ends[i].error : times[i].error;
 
-        error = error == KAFKA_NONE || is_hidden ? starts[i].error : error;
-        if (error != KAFKA_NONE) {
+        error = error == KAFKA_NONE ? starts[i].error : error;
+        if (error != KAFKA_NONE && !is_hidden) {
             return fail_partition(t->cli, topic->name, starts[i].partition, error);
         }
         t->cuts[t->count++] = (struct cut){
             .topic = topic->name,
             .partition = starts[i].partition,
             .leader = starts[i].leader,
-            .start = starts[i].offset,
+            .start = MIN(starts[i].offset, ends[i].offset), /* the start was queried later */
             .to = is_hidden
                       ? TO_HIGH_WATERMARK
                       : position_resolve(&t->to, starts[i].offset, ends[i].offset, times[i].offset),
@@ -255,7 +274,7 @@ static int print(struct trimming *t, bool done)
             cli_cell_none(table);
         } else {
             cli_cell_number(table, cut->to);
-            cli_cell_number(table, cut->to - cut->start);
+            cli_cell_known(table, cut->start < 0 ? -1 : cut->to - cut->start);
         }
     }
     return cli_table_end_partly(table, t->count - failed, failed, exit);
