@@ -114,9 +114,15 @@ void move_submit(struct plog_move *m, struct store *on, enum err (*work)(struct 
 static enum err make_copy(struct plog_move *m)
 {
     const struct store *s = m->copy.store;
+    struct move_folder live = m->copy;
+    char path[ENV_PATH_BYTES];
 
     TRY(room_check(s->env, s->data_dir, s->disk->count,
                    (struct room){(uint64_t)2 * ROOM_BLOCK_BYTES, 2}));
+    /* The witness may have the start of a lost folder, and an operator may make the copy live before it has a checkpoint. */
+    live.kind = FOLDER_LIVE;
+    move_folder_path(&live, path);
+    TRY(witness_lower_start(s->env, path, 0));
     TRY(move_folder_make(&m->copy));
     return move_prune_copy(m);
 }
@@ -154,13 +160,11 @@ static void source_made(struct plog_move *m, enum err e)
 
 static enum err make_live(const struct plog_move *m, struct move_folder f)
 {
-    struct move_folder live = f;
     char path[ENV_PATH_BYTES];
 
-    live.kind = FOLDER_LIVE;
-    move_folder_path(&live, path);
-    TRY(witness_lower_start(m->job.env, path, 0)); /* it may have the start of a lost folder */
     TRY(move_folder_rename(&f, FOLDER_LIVE));
+    f.kind = FOLDER_LIVE;
+    move_folder_path(&f, path);
     if (m->needs_witness) {
         witness_make(m->job.env, path);
         witness_raise_start(m->job.env, path, m->log_start);

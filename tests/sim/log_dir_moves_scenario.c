@@ -403,9 +403,13 @@ SCENARIO(log_dir_moves_take_the_witnessed_start_along, SIM_FEW_SEEDS)
     SCENARIO_CHECK(witnessed_start(&m, source) == 0 && witnessed_start(&m, target) == 1,
                    "the start has not moved");
     witness_raise_start(sim_node_env(m.stage.brokers[0].machine), source, 2);
+    script_set_broker_config(m.client, 0, THROTTLE, "100");
     (void)script_try_move(m.client, 0, &sole, "/b");
+    script_sleep(m.client, SECOND_US);
+    SCENARIO_CHECK(place_of(replica(&m)) == 0 && witnessed_start(&m, source) == 0,
+                   "the start of a lost folder stays during the copy");
     wait_for_moves(&m);
-    SCENARIO_CHECK(witnessed_start(&m, source) == 1, "the start of a lost folder stays");
+    SCENARIO_CHECK(witnessed_start(&m, source) == 1, "the start has not moved back");
     script_client_end(m.client);
 }
 
