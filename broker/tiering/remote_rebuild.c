@@ -110,11 +110,13 @@ void remote_rebuild_extend(const struct remote_entry *found, size_t count, int64
 
     for (size_t i = 0; i < count && range->end < end; i++) {
         const struct remote_entry *e = &found[i];
-        bool follows = e->summary.base_offset == range->end && e->previous_id == range->last_id;
-        bool is_longer = e->summary.base_offset == base && e->previous_id == previous_id;
+        /* A trim may have moved the range into an object that was being uploaded. */
+        const int64_t from = MAX(e->summary.base_offset, range->start);
+        bool follows = from == range->end && e->previous_id == range->last_id;
+        bool is_longer = from == base && e->previous_id == previous_id;
 
-        if (e->history == range->history && (follows || is_longer)) {
-            base = e->summary.base_offset;
+        if (e->history == range->history && from < e->end && (follows || is_longer)) {
+            base = from;
             previous_id = e->previous_id;
             range->end = e->end;
             range->last_id = e->id;

@@ -259,6 +259,27 @@ TEST(a_rebuilt_list_follows_the_chain_and_fills_holes_only_from_its_own_history)
     remote_list_deinit(&l);
 }
 
+TEST(a_range_that_was_trimmed_into_an_upload_is_extended_by_it)
+{
+    struct remote_entry retried = nth(1);
+    struct remote_range trimmed = range_of(1);
+
+    trimmed.start = trimmed.end = OFFSETS + 1;
+    retried.summary.base_offset = trimmed.start;
+    retried.id = 99;
+    struct remote_range range = trimmed;
+
+    remote_rebuild_extend((struct remote_entry[]){nth(0), nth(1), nth(2)}, 3, INT64_MAX, &range);
+    CHECK(range.end == nth(2).end && range.last_id == nth(2).id);
+    range = trimmed;
+    remote_rebuild_extend((struct remote_entry[]){nth(1), retried}, 2, INT64_MAX, &range);
+    CHECK_EQ(range.last_id, retried.id);
+    range.start = range.end = nth(1).end;
+    range.last_id = trimmed.last_id;
+    remote_rebuild_extend((struct remote_entry[]){nth(1)}, 1, INT64_MAX, &range);
+    CHECK_EQ(range.last_id, trimmed.last_id);
+}
+
 /* `text` is key=value,... after remote.storage.enable=true. Returns the refusal, or "". */
 static struct bytes refusal(struct trio *t, const char *topic, const char *text)
 {
