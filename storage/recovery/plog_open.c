@@ -507,7 +507,7 @@ static enum err read_witnessed_start(struct opening *o)
                : witness_read_start(o->env, o->dir, &o->witnessed_start);
 }
 
-/* The witness stands in for a lost checkpoint. If the log ends before that start, it has lost its end too. */
+/* Uses the witness's log start if the checkpoint is missing or corrupt. A log that ends before that offset has lost records. */
 static void take_witnessed_start(struct opening *o, int64_t first)
 {
     struct plog *l = o->log;

@@ -32,5 +32,5 @@ enum err witness_read_start(struct env *env, const char *dir, int64_t *out);
 void witness_raise_start(struct env *env, const char *dir, int64_t start);
 /* Makes it durable that the saved start is at most `start`. Does nothing if the log has no witness. */
 enum err witness_lower_start(struct env *env, const char *dir, int64_t start);
-/* Errors are ignored. A leftover witness is harmless, because no later replica has the same directory. */
+/* Errors are ignored. A leftover witness is harmless, because a new directory clears its start (log_dirs_make()). */
 void witness_remove(struct env *env, const char *dir);
