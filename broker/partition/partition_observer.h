@@ -60,14 +60,15 @@ struct partition_hooks {
                            struct remote_summary *out);
     /* Writes an object's key, of at most OBJECT_KEY_BYTES_MAX, and returns its length. A key is never used for two different contents. */
     size_t (*remote_key)(const struct partition_observer *o, size_t i, char *key);
-    /* An observer with OBSERVER_KNOWS_REMOTE_LOG must have these two hooks too. remote_retain()
+    /* An observer with OBSERVER_KNOWS_REMOTE_LOG must have these three hooks too. remote_retain()
      * applies the topic's retention to both tiers, and returns the offset below which the local
      * retention may delete. remote_trim() returns true if the log durably starts at `offset` or
-     * later. Otherwise it begins to move the start, and calls trims_advance() or trims_refuse()
-     * later. */
+     * later. Otherwise it begins to move the start, and calls trims_advance() later.
+     * remote_publish_start() does the same for the start that a restore from the store would find. */
     int64_t (*remote_retain)(struct partition_observer *o, const struct plog_retention *total,
                              const struct plog_retention *local);
     bool (*remote_trim)(struct partition_observer *o, int64_t offset);
+    bool (*remote_publish_start)(struct partition_observer *o, int64_t offset);
     unsigned knows; /* bit set of enum observer_knowledge: what this observer provides */
 };
 

@@ -15,6 +15,9 @@
 #include "storage/move/plog_move.h"
 #include "storage/plog_raft.h"
 
+/* The bounds of a tiered partition's timeout. The upper one is below the request timeout of common clients. */
+enum { REMOTE_WAIT_US_MIN = 3 * 1000 * 1000, REMOTE_WAIT_US_MAX = 20 * 1000 * 1000 };
+
 static void trim_back_home(struct partition_op *op)
 {
     struct trim *t = CONTAINER_OF(op, struct trim, op);
@@ -90,6 +93,16 @@ static enum err move_start(struct partition *p, struct trim *t)
     return OK;
 }
 
+/* True if no failover can undo the trim, and no restore from the object store or from the copy of an unfinished move. */
+static bool is_durable(struct partition *p, const struct trim *t)
+{
+    struct partition_observer *o = observers_remote(p);
+
+    return replica_start_holds(&p->replica, t->local_start, t->mark) &&
+           plog_move_save_start(p->log, t->local_start) &&
+           (o == NULL || o->hooks->remote_publish_start(o, t->local_start));
+}
+
 /* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. A repeated trim must wait
  * like the first, because the local start moves before it is durable on a majority. */
 static bool trim_locally(struct partition *p, struct trim *t)
@@ -108,7 +121,7 @@ static bool trim_locally(struct partition *p, struct trim *t)
         trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return false;
     }
-    if (is_repeated && replica_start_holds(&p->replica, t->local_start, t->mark)) {
+    if (is_repeated && is_durable(p, t)) {
         trim_finish(t, KAFKA_NONE);
         return false;
     }
@@ -125,13 +138,27 @@ static bool must_wait(struct partition *p, const struct trim *t)
            (o != NULL && !o->hooks->remote_trim(o, t->log_start));
 }
 
-/* An observer may keep the records for as long as a transaction is open. A trim that ends here has deleted nothing. */
-static void timed_out(struct timer *timer)
+/* An observer may keep the records for as long as a transaction is open, and the object store may be down. The wait for a majority needs
+ * no limit, because it ends with the leadership. */
+static uint64_t wait_limit_us(struct partition *p, const struct trim *t)
+{
+    if (t->waits && observers_deletable_end(p, t->log_start) < t->log_start) {
+        return t->timeout_us;
+    }
+    return observers_remote(p) == NULL ? UINT64_MAX
+                                       : MIN(MAX(t->timeout_us, (uint64_t)REMOTE_WAIT_US_MIN),
+                                             (uint64_t)REMOTE_WAIT_US_MAX);
+}
+
+static void check_time(struct timer *timer)
 {
     struct trim *t = CONTAINER_OF(timer, struct trim, timer);
     struct partition *p = t->op.at;
+    const uint64_t waited_us = p->core->now_us - t->started_us, limit_us = wait_limit_us(p, t);
 
-    if (t->waits && observers_deletable_end(p, t->log_start) < t->log_start) {
+    if (waited_us < limit_us) {
+        core_timer(p->core, timer, MIN(limit_us - waited_us, (uint64_t)REMOTE_WAIT_US_MIN));
+    } else {
         list_remove(&p->trims_waiting, &t->link);
         trim_finish(t, KAFKA_REQUEST_TIMED_OUT);
     }
@@ -154,12 +181,11 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         return;
     }
     t->waits = must_wait(p, t);
-    if (t->waits) {
-        t->timer.fire = timed_out;
-        core_timer(p->core, &t->timer, t->timeout_us);
-    }
     if (t->waits || trim_locally(p, t)) {
         list_add_last(&p->trims_waiting, &t->link);
+        t->started_us = p->core->now_us;
+        t->timer.fire = check_time;
+        core_timer(p->core, &t->timer, MIN(t->timeout_us, (uint64_t)REMOTE_WAIT_US_MIN));
     }
 }
 
@@ -179,7 +205,7 @@ void trims_advance(struct partition *p, enum err e)
     for (size_t left = p->trims_waiting.len; left > 0 && !list_empty(&p->trims_waiting); left--) {
         struct trim *t = CONTAINER_OF(list_take(&p->trims_waiting), struct trim, link);
 
-        if (!t->waits && replica_start_holds(&p->replica, t->local_start, t->mark)) {
+        if (!t->waits && is_durable(p, t)) {
             trim_finish(t, KAFKA_NONE);
             continue;
         }

@@ -2,6 +2,9 @@
  *
  * The operation completes when the new log start is durable on a majority of the replicas, so that no crash or failover can bring the
  * records back. Segments that lie entirely below it are deleted, including the active one if no records remain.
+ *
+ * A tiered partition also waits until the object store has the new start, so that a restore cannot bring the records back either. If that
+ * takes too long, the result is REQUEST_TIMED_OUT, although clients may already see the new start.
  */
 #pragma once
 
@@ -15,7 +18,7 @@ struct trim {
     struct partition_op op; /* the caller sets topic_id and partition */
     struct request *rq;
     int64_t offset;               /* the first offset to keep, or TRIM_TO_HIGH_WATERMARK */
-    uint64_t timeout_us;          /* limits the wait for observers that keep the records */
+    uint64_t timeout_us;          /* limits the wait for observers and the object store */
     void (*done)(struct trim *t); /* on the request's core */
 
     enum kafka_error error;
@@ -24,6 +27,7 @@ struct trim {
     /* Private to trim.c. */
     struct list_link link; /* in partition->trims_waiting */
     struct timer timer;
+    uint64_t started_us;
     bool waits;          /* an observer is not ready for the local start to move */
     int64_t local_start; /* the requested offset, which must hold before the trim succeeds */
     uint64_t mark;       /* for replica_start_holds() */

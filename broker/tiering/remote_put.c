@@ -38,21 +38,45 @@ void remote_put_start(struct remote_put *put, const struct buf *aborted, remote_
     await_quota(j);
 }
 
+/* Returns the microseconds until the quota allows the object. */
+static uint64_t charge(struct tiered_log *t, size_t bytes)
+{
+    struct core *c = t->partition->core;
+    struct tiered_quota *q = &t->session->quota;
+    const int64_t rate = tiering_copy_rate(c);
+
+    if (rate != q->rate) {
+        *q = (struct tiered_quota){.rate = rate};
+    }
+    if (bytes > q->bytes) {
+        q->until_us = c->now_us + tiering_charge(c, bytes - q->bytes);
+        q->bytes = bytes;
+    }
+    return tiered_until_us(t, q->until_us);
+}
+
+static bool yields_to_trim(const struct tiered_log *t)
+{
+    return tiered_log_delays_trim(t) && remote_publish_due_us(t) == 0 &&
+           tiered_until_us(t, t->retries[WORK_WRITE].due_us) == 0;
+}
+
 static void await_quota(struct remote_job *j)
 {
-    struct remote_put *put = (struct remote_put *)j;
     struct tiered_log *t = j->log;
-    int64_t rate = tiering_copy_rate(j->core);
+    const uint64_t wait_us = charge(t, ((struct remote_put *)j)->writer.bytes.len);
 
-    if (rate != put->rate) {
-        put->rate = rate;
-        put->until_us = j->core->now_us + tiering_charge(j->core, put->writer.bytes.len);
+    if (wait_us > 0 && yields_to_trim(t)) {
+        remote_job_succeed(j); /* the object is built again after the manifest */
+        return;
     }
-    if (tiered_until_us(t, put->until_us) > 0) {
+    if (wait_us > 0) {
         tiered_log_debug(t, "waits for the upload quota", j->kind->what);
-        remote_job_sleep(j, MIN(tiered_until_us(t, put->until_us), (uint64_t)QUOTA_CHECK_US),
-                         await_quota);
-    } else if (t->session->is_owner_checked) {
+        remote_job_sleep(j, MIN(wait_us, (uint64_t)QUOTA_CHECK_US), await_quota);
+        return;
+    }
+    t->session->quota = (struct tiered_quota){0};
+    if (t->session->is_owner_checked) {
         intend(j);
     } else {
         remote_job_check_owner(j, intend);

@@ -12,8 +12,6 @@ struct remote_put {
 
     /* Private. */
     struct bytes content;
-    int64_t rate;
-    uint64_t until_us;
 };
 
 /* Initializes the writer with room for about `bytes` of batches. ERR_NOMEM. */

@@ -2,6 +2,7 @@
  *
  * ORDER  The new start is committed to the map first. Then the local start follows, then the manifest, and then the sweep deletes the
  *        objects. Followers delete only what the leader's start entries allow.
+ * TRIM   DeleteRecords is acknowledged after the manifest, because a restore has only the bucket.
  * SIZE   Each offset counts once: the local log, plus the part of the objects that lies before it.
  */
 #include "broker/tiering/tiered_log.h"
@@ -12,8 +13,6 @@
 #include "broker/partition/trim.h"
 #include "storage/retention.h"
 #include "storage/store.h"
-
-enum { TRIM_US = 20 * 1000 * 1000 };
 
 struct retention_limits retention_defaults(const struct core *c, const struct image *image)
 {
@@ -216,10 +215,40 @@ bool tiered_log_trim(struct tiered_log *t, int64_t offset)
     if (is_loaded) {
         move_start(t, offset);
     }
-    if (!timer_pending(&t->trim_timer)) {
-        core_timer(t->partition->core, &t->trim_timer, TRIM_US);
+    return false;
+}
+
+/* The objects of such a folder belong to another cluster, so a restore does not continue this one. */
+static bool only_reads(const struct tiered_log *t)
+{
+    const enum store_access access = store_access(t->partition->core);
+
+    return !tiered_log_is_owned(t) || t->session->state.is_taken || access == STORE_USED_BY_OTHER ||
+           access == STORE_MOVED_COPY;
+}
+
+bool tiered_log_publish_start(struct tiered_log *t, int64_t offset)
+{
+    struct tiered_session *s = t->session;
+
+    if (!tiered_log_is_loaded(t)) {
+        return t->generation == 0;
+    }
+    if (s->state.published.start >= offset || only_reads(t)) {
+        return true;
+    }
+    if (offset > s->trim_start) {
+        s->trim_start = offset;
+        /* The store may be back, or this trim may give up lost objects. */
+        t->retries[WORK_LOAD].due_us = t->retries[WORK_WRITE].due_us = 0;
+        tiered_log_wake(t, 0);
     }
     return false;
+}
+
+bool tiered_log_delays_trim(const struct tiered_log *t)
+{
+    return t->session->trim_start > t->session->next.published.start;
 }
 
 void tiered_log_follow_start(struct tiered_log *t)
@@ -229,9 +258,6 @@ void tiered_log_follow_start(struct tiered_log *t)
     uint64_t mark;
 
     ASSERT(t->session->state.range.start <= t->session->next.range.start);
-    if (t->session->next.range.start == t->session->state.range.start) {
-        timer_wheel_cancel(&p->core->timers, &t->trim_timer);
-    }
     trims_advance(p, OK); /* a trim moves the local start itself, and waits until that is durable */
     if (start > plog_start(p->log)) {
         observers_start_may_move(p, false);

@@ -61,7 +61,6 @@ static void log_free(struct tiered_log *t)
     partition_unobserve(t->partition, &t->observer);
     tiered_session_close(t);
     timer_wheel_cancel(&c->timers, &t->timer);
-    timer_wheel_cancel(&c->timers, &t->trim_timer);
     list_remove(&c->tiering->logs, &t->link);
     tiered_log_clear_retries(t);
     partition_hold(t->partition, HOLD_FOR_STORE, false);
@@ -85,6 +84,8 @@ static void step(struct timer *timer)
 {
     struct tiered_log *t = CONTAINER_OF(timer, struct tiered_log, timer);
     struct partition *p = t->partition;
+
+    trims_advance(p, OK); /* a manifest may have been committed, or the folder taken over */
     struct tiered_session *s = t->session;
 
     tiered_session_charge(t);
@@ -131,7 +132,6 @@ static void role_changed(struct partition_observer *o)
         partition_remote_changed(t->partition);
     }
     if (!role->serving) {
-        timer_wheel_cancel(&t->partition->core->timers, &t->trim_timer);
         tiered_log_clear_retries(t);
         t->reload = RELOAD_NONE;
     }
@@ -170,10 +170,9 @@ static bool trim(struct partition_observer *o, int64_t offset)
     return tiered_log_trim(log_of(o), offset);
 }
 
-static void trim_timed_out(struct timer *timer)
+static bool publish_start(struct partition_observer *o, int64_t offset)
 {
-    trims_refuse(CONTAINER_OF(timer, struct tiered_log, trim_timer)->partition,
-                 KAFKA_REQUEST_TIMED_OUT);
+    return tiered_log_publish_start(log_of(o), offset);
 }
 
 static bool remote_log(const struct partition_observer *o, struct remote_log *out)
@@ -216,6 +215,7 @@ static const struct partition_hooks hooks = {
     .admit = admit,
     .remote_retain = retain,
     .remote_trim = trim,
+    .remote_publish_start = publish_start,
     .remote_log = remote_log,
     .remote_summary = remote_summary,
     .remote_key = remote_key,
@@ -256,10 +256,7 @@ enum err tiered_log_configure(struct partition *p, const struct remote_folder_re
         if (t == NULL) {
             return ERR_NOMEM;
         }
-        *t = (struct tiered_log){.partition = p,
-                                 .generation = generation,
-                                 .timer.fire = step,
-                                 .trim_timer.fire = trim_timed_out};
+        *t = (struct tiered_log){.partition = p, .generation = generation, .timer.fire = step};
         partition_observe(p, &t->observer, &hooks);
         list_add_last(&p->core->tiering->logs, &t->link);
     } else if (t->generation != generation) {

@@ -105,7 +105,14 @@ struct tiered_session {
     int64_t upload_end;  /* the end offset of the next upload */
     int64_t expired_end; /* local retention would delete the records before this offset */
     int64_t swept_start; /* how far the last sweep has looked for expired objects */
+    int64_t trim_start;  /* the highest start that a trim has asked to publish */
     uint64_t published_us, start_moved_us;
+    /* The upload quota that is charged and not used yet. It passes to the next object if a job yields to a trim. */
+    struct tiered_quota {
+        int64_t rate;
+        size_t bytes;
+        uint64_t until_us;
+    } quota;
     uint64_t incident_us, sweep_due_us; /* the last incident, and its next sweep; 0: none */
     bool awaits_replica; /* more sweeps follow when all replicas are reachable again */
     bool has_shortened;  /* some entry may end before its object */
@@ -137,7 +144,7 @@ struct tiered_log {
     int64_t followed_ms; /* wall-clock time since which another replica has led; 0: none has */
     /* Kept between sessions, because the map cannot store them below feature level 5. */
     struct remote_warnings warnings;
-    struct timer timer, trim_timer;
+    struct timer timer;
     uint64_t wake_us; /* when `timer` fires */
     struct tiered_retry retries[WORK_COUNT];
     struct tiered_session *session; /* NULL unless this replica leads */
@@ -252,6 +259,9 @@ void tiered_log_plan_sweeps(struct tiered_log *t);
 int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *total,
                           const struct plog_retention *local);
 bool tiered_log_trim(struct tiered_log *t, int64_t offset);
+bool tiered_log_publish_start(struct tiered_log *t, int64_t offset);
+/* True if a trim waits for the next manifest. The log has a session. */
+bool tiered_log_delays_trim(const struct tiered_log *t);
 /* Like plog_retained_ms(), for the first object. The session is loaded, and has an object. */
 int64_t tiered_log_retained_ms(const struct tiered_log *t, bool *by_size);
 /* Continues the waiting trims, and moves the local start up to the committed log start. The session is loaded. */

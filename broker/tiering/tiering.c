@@ -1,6 +1,7 @@
 /* broker/tiering/tiering.c: attaches a tiered_log to each tiered partition, and shares a core's resources among them.
  *
- * TURNS  A partition runs one job at a time, and then queues behind the others.
+ * TURNS  A partition runs one job at a time, and then queues behind the others. A manifest that a trim waits for goes first, and has
+ *        extra places, because uploads may hold the others while they wait for the quota.
  * SPARE  Page faults for a new buffer cost more than filling it, so the buffers of full objects are kept for a moment. They
  *        share the memory limit with the running jobs.
  * QUOTA  One token bucket for the node. An upload waits until the earlier ones are paid for, so they go in order.
@@ -21,6 +22,7 @@
 
 enum {
     JOBS_MAX = 16,
+    URGENT_JOBS_MAX = 2 * JOBS_MAX,
     MEMORY_BYTES_MAX = 64 << 20,
     SPARE_SLACK_PART = 8,
     SPARE_US = 2 * 1000 * 1000,
@@ -75,11 +77,18 @@ bool tiering_take_turn(struct tiered_log *t, size_t bytes)
 {
     struct core *c = t->partition->core;
     struct tiering *all = c->tiering;
+    const bool is_urgent = bytes == 0 && tiered_log_delays_trim(t);
 
-    if (!list_linked(&t->waiting_link)) {
+    if (is_urgent && list_linked(&t->waiting_link)) {
+        list_remove(&all->waiting, &t->waiting_link);
+    }
+    if (is_urgent) {
+        list_add_first(&all->waiting, &t->waiting_link);
+    } else if (!list_linked(&t->waiting_link)) {
         list_add_last(&all->waiting, &t->waiting_link);
     }
-    if (list_first(&all->waiting) != &t->waiting_link || all->jobs.len >= JOBS_MAX ||
+    if (list_first(&all->waiting) != &t->waiting_link ||
+        all->jobs.len >= (is_urgent ? URGENT_JOBS_MAX : JOBS_MAX) ||
         (all->reserved_bytes > 0 && bytes > 0 && all->reserved_bytes + bytes > memory_bytes(c))) {
         return false;
     }

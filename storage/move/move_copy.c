@@ -3,6 +3,7 @@
  * SEGMENTS Without compaction they only grow, so one position says how far the copy is. A truncation or a repair sets it back. They
  *          are read with direct I/O, which spares the page cache and cannot race with the log's direct writes.
  * OTHERS   Any module may change any other file. So a pass compares them with their copies, and writes what differs.
+ *          The checkpoint is copied only in the pause, and atomically, because the copy must always have the log start (move_start.c).
  * SYNC     Each piece is synced through the descriptor that wrote it.
  */
 #include "base/mem.h"
@@ -113,15 +114,18 @@ static enum err update_file(struct plog_move *m, int file)
 
 static enum err write_piece(struct plog_move *m)
 {
-    char path[ENV_PATH_BYTES];
+    const bool is_checkpoint = strcmp(m->piece.name, MOVE_CHECKPOINT) == 0;
+    char path[ENV_PATH_BYTES], final[ENV_PATH_BYTES];
     int file;
 
-    TRY(env_open(m->job.env, path_in(&m->copy, m->piece.name, path),
-                 ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
+    path_in(&m->copy, is_checkpoint ? MOVE_CHECKPOINT ".new" : m->piece.name, path);
+    TRY(env_open(m->job.env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
     const enum err e = update_file(m, file);
 
     (void)env_close(m->job.env, file);
-    return e;
+    return e == OK && is_checkpoint && m->piece.is_last
+               ? env_rename(m->job.env, path, path_in(&m->copy, MOVE_CHECKPOINT, final))
+               : e;
 }
 
 /* ---- a piece, on the core ---- */
@@ -246,6 +250,9 @@ static bool is_for_pass(const struct plog_move *m, const char *file)
     const struct plog *l = m->config.log;
     struct segment_name name;
 
+    if (strcmp(file, MOVE_CHECKPOINT) == 0) {
+        return m->state == MOVE_PAUSED;
+    }
     if (segment_parse_name(file, ".log", &name) == OK) {
         const struct segment *g = segment_named(l, &name);
 
@@ -282,10 +289,10 @@ enum err move_prune_copy(struct plog_move *m)
         while (next < wanted->len && strcmp(name_at(wanted, next), name) < 0) {
             next += strlen(name_at(wanted, next)) + 1;
         }
-        if (next == wanted->len || strcmp(name_at(wanted, next), name) != 0) {
-            e = unlink_in_steps(m->job.env, path_in(&m->copy, name, path));
-        } else {
+        if (next < wanted->len && strcmp(name_at(wanted, next), name) == 0) {
             m->pass.segment_files += segment_parse_name(name, ".log", &segment) == OK;
+        } else if (!m->pass.keeps_checkpoint || strcmp(name, MOVE_CHECKPOINT) != 0) {
+            e = unlink_in_steps(m->job.env, path_in(&m->copy, name, path));
         }
     }
     buf_deinit(&names);
@@ -333,6 +340,7 @@ void move_copy_files(struct plog_move *m, size_t piece_bytes)
         buf_deinit(&pass->names);
         *pass = (struct move_pass){
             .state = PASS_RUNNING,
+            .keeps_checkpoint = m->state != MOVE_PAUSED,
             .listed = {g == NULL || l->cut.pending ? 0 : g->name.base, l->cut_count},
             .copied = pass->copied};
         buf_init(&pass->names, NAMES_BYTES_MAX);

@@ -8,6 +8,8 @@
 #include "storage/move/plog_move.h"
 #include "storage/storage_internal.h"
 
+#define MOVE_CHECKPOINT "checkpoint"
+
 /* A part of a file on its way from one disk to the other. */
 struct move_piece {
     char name[256];
@@ -28,7 +30,8 @@ struct move_pass {
     struct buf names; /* that the copy should have; sorted, each with a NUL */
     size_t next;      /* in `names` */
     uint64_t position;
-    size_t segment_files; /* that the copy has */
+    size_t segment_files;  /* that the copy has */
+    bool keeps_checkpoint; /* the one of move_start.c, even if the source has none */
     struct move_indexes {
         int64_t below;      /* the segments before this offset have final indexes ... */
         uint32_t cut_count; /* ... until the log is truncated */
@@ -53,6 +56,10 @@ struct plog_move {
     struct memory_account *memory; /* for pieces; may be NULL */
     struct move_piece piece;
     struct move_pass pass;
+    struct {
+        int64_t sent, saved; /* the log start that a job is writing, and that the copy has */
+        bool is_awaited;     /* by a trim */
+    } start;
     uint64_t written_bytes, taken_bytes;
     uint64_t round_end_at; /* what is to be copied before the next attempt to pause */
     uint64_t pause_until_us, pause_after_us;
@@ -83,6 +90,12 @@ uint64_t move_copied_at(const struct plog *l);
 /* Blocks. Removes the files of the copy that are not in pass.names, and syncs its folder. */
 enum err move_prune_copy(struct plog_move *m);
 void move_piece_free(struct plog_move *m);
+
+/* move_start.c */
+/* Starts a job and returns true if the copy lacks the log's start. */
+bool move_copy_start(struct plog_move *m);
+/* Call it after a job and at the end of the move. It may start the next job. */
+void move_notify_trims(struct plog_move *m);
 
 /* move_hold.c */
 /* Lowering the hold resumes what has waited. */

@@ -53,6 +53,7 @@ static void end(struct plog_move *m, enum plog_move_state state, const char *why
         l->dir_made = l->folder_lost = false;
     }
     move_hold_set(m, HOLD_NOTHING);
+    move_notify_trims(m);
 }
 
 void move_fail(struct plog_move *m, const char *why)
@@ -84,6 +85,7 @@ static void job_done(struct store *s, struct store_job *j)
     }
     if (plog_move_check(m) < MOVE_DONE) {
         m->then(m, m->outcome.err);
+        move_notify_trims(m);
     }
     m->config.wake(m->config.context);
 }
@@ -421,7 +423,7 @@ void plog_move_step(struct plog_move *m, size_t piece_bytes)
         move_submit(m, m->source.store, make_source, source_made);
     } else if (m->state == MOVE_PAUSED) {
         step_paused(m);
-    } else if (piece_bytes > 0 && !l->compacting) {
+    } else if (piece_bytes > 0 && !l->compacting && !move_copy_start(m)) {
         step_copying(m, piece_bytes, now_us);
     }
 }

@@ -54,4 +54,7 @@ void plog_move_free(struct plog_move *m);
 /* Frees the move in any state, at shutdown. All files stay for the next startup. */
 void plog_move_close(struct plog_move *m);
 
+/* True if the log has no unfinished copy, or if that copy durably starts at `offset` or later. Otherwise the copy gets the log's start
+ * soon, and on_durable() follows. */
+bool plog_move_save_start(struct plog *l, int64_t offset);
 bool plog_is_paused(const struct plog *l);

@@ -44,6 +44,12 @@ struct checkpoint {
 
 enum { CHECKPOINT_BYTES_MAX = 64 << 20 };
 
+/* True for the checkpoint of an unfinished copy, which describes no file. */
+static inline bool checkpoint_has_only_start(const struct checkpoint *c)
+{
+    return c->segment_count == 0 && c->raft.len == 0 && c->producers.len == 0;
+}
+
 /* Appends it to `out`. ERR_LIMIT, ERR_NOMEM. */
 enum err checkpoint_write(const struct checkpoint *c, struct buf *out);
 /* Arrays are allocated, `raft` and `producers` are views into `file`. ERR_CORRUPT, ERR_UNSUPPORTED, ERR_NOMEM. */

@@ -90,6 +90,16 @@ enum err recovery_checkpoint(const struct opening *o, int file);
  * errors of the disk. */
 enum err opening_replace_checkpoint(struct opening *o);
 
+/* -- defined in opening_start.c -- */
+/* Blocks. Sets o->witnessed_start. It belongs to the folder that the log had last, so a new or restored folder gets none. */
+enum err opening_read_witness(struct opening *o);
+/* Uses the witness's start if the checkpoint is missing or corrupt, and the first segment, which begins at `first`, has earlier records.
+ * Pass INT64_MAX for a log without segments. Sets end_lost if the log ends before a saved start. */
+void opening_take_saved_start(struct opening *o, int64_t first);
+/* Blocks. Lowers the witness's start to that of a shortened log. Call it after the loss is saved, because the witness may be its only
+ * evidence. */
+enum err opening_lower_witness(const struct opening *o);
+
 /* -- defined in opening_producers.c -- */
 /* Blocks. Sets the log's producers to their state at the beginning of `first`, which is one of o->names. `header` is that segment's, or
  * zeroed. */

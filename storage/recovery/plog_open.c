@@ -73,7 +73,8 @@ static enum err load_checkpoint(struct opening *o)
                  err_crumb());
     }
     o->there = e != ERR_NOT_FOUND;
-    o->believed = o->has_start = e == OK;
+    o->has_start = e == OK;
+    o->believed = e == OK && !checkpoint_has_only_start(&o->checkpoint);
     o->log->note_lost = o->there && e != OK;
     o->start = e == OK ? o->checkpoint.start_offset : 0;
     return OK;
@@ -496,41 +497,6 @@ static enum err recover_producers(struct opening *o, bool *is_done)
     return opening_recover_producers(o, first, &header);
 }
 
-/* The saved start belongs to the folder that the log had last. A new folder has none (log_dirs_make()), nor has a restored one. */
-static enum err read_witnessed_start(struct opening *o)
-{
-    if (!o->log->dir_made || o->log->role == PLOG_METADATA) {
-        return OK;
-    }
-    return o->has_lost_end_file && folder_is_marked_restored(o->env, o->dir)
-               ? witness_lower_start(o->env, o->dir, 0)
-               : witness_read_start(o->env, o->dir, &o->witnessed_start);
-}
-
-/* Uses the witness's log start if the checkpoint is missing or corrupt. A log that ends before that offset has lost records. */
-static void take_witnessed_start(struct opening *o, int64_t first)
-{
-    struct plog *l = o->log;
-
-    if (o->has_start || o->witnessed_start <= MAX(MAX(o->start, l->start_said), first)) {
-        return;
-    }
-    log_warn("the log start is missing in the folder; using the copy in replicas/",
-             "dir=%s start_offset=%" PRId64, o->dir, o->witnessed_start);
-    o->start = o->witnessed_start;
-    l->end_lost = l->end_lost || (l->damage == OK && l->end.offset < o->start);
-}
-
-/* A shortened log starts before its witness. Call this after the loss is saved, because the witness may be its only evidence. */
-static enum err lower_witnessed_start(const struct opening *o)
-{
-    const struct plog *l = o->log;
-
-    return o->witnessed_start > l->start || l->end_lost || l->folder_lost
-               ? witness_lower_start(o->env, o->dir, l->start)
-               : OK;
-}
-
 static enum err open_steps(struct opening *o)
 {
     struct plog *l = o->log;
@@ -540,7 +506,7 @@ static enum err open_steps(struct opening *o)
     if (l->dir_made) {
         TRY(load_checkpoint(o));
     }
-    TRY(read_witnessed_start(o));
+    TRY(opening_read_witness(o));
     TRY(take_reset(o));
     l->folder_lost = !o->there && opening_name_count(o) == 0 && !o->has_lost_end_file &&
                      witness_is_there(o->env, o->dir);
@@ -566,6 +532,7 @@ static enum err open_steps(struct opening *o)
     if (opening_name_count(o) == 0) {
         l->end_lost = durable_end > 0;
         o->believed = o->believed && !l->end_lost;
+        opening_take_saved_start(o, INT64_MAX);
         return open_empty(o);
     }
     TRY(check_files(o));
@@ -582,7 +549,7 @@ static enum err open_steps(struct opening *o)
         list_empty(&l->segments)
             ? l->end.offset
             : CONTAINER_OF(list_first(&l->segments), struct segment, link)->summary.base_offset;
-    take_witnessed_start(o, first);
+    opening_take_saved_start(o, first);
     l->start = MIN(MAX(MAX(o->start, l->start_said), first), l->end.offset);
     TRY(find_first_term(o));
     l->clean_to = l->compact_end = compaction_clean_to(l);
@@ -614,7 +581,7 @@ static enum err open_log(struct store *s, struct plog *l)
     buf_init(&o.checkpoint_bytes, CHECKPOINT_BYTES_MAX);
     enum err e = open_steps(&o);
     if (e == OK) {
-        e = lower_witnessed_start(&o);
+        e = opening_lower_witness(&o);
     }
     checkpoint_deinit(&o.checkpoint);
     buf_deinit(&o.checkpoint_bytes);

@@ -599,3 +599,10 @@ enum log_trace store_find_log(const struct store *s, const struct plog_config *c
     (void)config;
     return LOG_TRACE_NONE;
 }
+
+bool plog_move_save_start(struct plog *l, int64_t offset)
+{
+    (void)l;
+    (void)offset;
+    return true;
+}

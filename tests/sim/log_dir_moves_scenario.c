@@ -3,14 +3,17 @@
  * MODEL    The end of a sole replica, and a file beside its segments. With a disk missing, the replica is offline or continues at its
  *          end. With both disks it has all records, and files on only one. The stage checks the replicated partitions.
  */
+#include "base/durable_file.h"
 #include "broker/core/directories.h"
 #include "broker/partition/directory_moves.h"
+#include "storage/move/move_internal.h"
 #include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/command.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/script_log_dirs.h"
 #include "tests/sim/script_records.h"
+#include "tests/sim/sim_disk_copy.h"
 #include "tests/sim/sim_mount.h"
 
 #define SOLE     "sole"
@@ -378,6 +381,14 @@ SCENARIO(log_dir_moves_pass_one_that_falls_behind, SIM_FEW_SEEDS)
     script_client_end(m.client);
 }
 
+static void trim_to(const struct command *how, int64_t offset)
+{
+    SCENARIO_CHECK(
+        command_run(how, "topic trim " SOLE " --to %" PRId64 " --yes -b 10.0.0.1", offset).status ==
+            0,
+        "the trim fails");
+}
+
 static int64_t witnessed_start(const struct moving *m, const char *dir)
 {
     int64_t start;
@@ -394,8 +405,7 @@ SCENARIO(log_dir_moves_take_the_witnessed_start_along, SIM_FEW_SEEDS)
 
     begin(&m, run, NULL);
     append(&m, false);
-    SCENARIO_CHECK(command_run(&how, "topic trim " SOLE " --to 1 --yes -b 10.0.0.1").status == 0,
-                   "the trim fails");
+    trim_to(&how, 1);
     plog_dir(replica(&m)->log, source);
     (void)script_try_move(m.client, 0, &sole, "/a");
     wait_for_moves(&m);
@@ -410,6 +420,50 @@ SCENARIO(log_dir_moves_take_the_witnessed_start_along, SIM_FEW_SEEDS)
                    "the start of a lost folder stays during the copy");
     wait_for_moves(&m);
     SCENARIO_CHECK(witnessed_start(&m, source) == 1, "the start has not moved back");
+    script_client_end(m.client);
+}
+
+/* The copy replaces the source's folder, because without the source disk the replica would need a recovery first. */
+SCENARIO(log_dir_moves_leave_no_trimmed_records_in_a_copy, SIM_FEW_SEEDS)
+{
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    char source[ENV_PATH_BYTES], copy[ENV_PATH_BYTES], mark[ENV_PATH_BYTES];
+    int64_t start = 1;
+    struct moving m;
+
+    begin(&m, run, NULL);
+    while (m.end < 60) {
+        append(&m, false);
+    }
+    trim_to(&how, start);
+    script_set_broker_config(m.client, 0, THROTTLE, "10000");
+    (void)script_try_move(m.client, 0, &sole, "/a");
+    script_sleep(m.client, (uint64_t)3 * SECOND_US);
+    if (run->seed % 3 > 0) {
+        start = run->seed % 3 == 1 ? 5 : 55; /* within the copy, or beyond its end */
+        sim_disk_fault_add(m.disks[0][0],
+                           &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                    .path_part = "-future/checkpoint",
+                                                    .nth = 1,
+                                                    .slow_us = SECOND_US});
+        trim_to(&how, start);
+    }
+    move_folder_path(&replica(&m)->log->move.running->copy, copy);
+    sim_disk_copy(m.disks[0][0], copy, m.disks[0][1], "/b/saved");
+    (void)script_try_move(m.client, 0, &sole, "/b");
+    wait_for_moves(&m);
+    plog_dir(replica(&m)->log, source);
+    node_stop_begin(m.stage.brokers[0].node);
+    cluster_stage_stop_end(&m.stage, 0);
+    sim_disk_copy(m.disks[0][1], "/b/saved", m.disks[0][1], source);
+    sim_disk_put(m.disks[0][1], small_file_path(source, "lost-end", mark), BYTES("replaced\n"));
+    for (int i = 0; i < 2; i++) {
+        restart(&m, -1);
+        const struct plog *l = replica(&m)->log;
+
+        SCENARIO_CHECK(plog_end(l) > 5 && plog_start(l) == MIN(start, plog_end(l)),
+                       "the copy has offsets %" PRId64 " to %" PRId64, plog_start(l), plog_end(l));
+    }
     script_client_end(m.client);
 }
 

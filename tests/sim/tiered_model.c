@@ -114,8 +114,9 @@ enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t 
     struct delete_records_response rs;
 
     p->trim_sent = MAX(p->trim_sent, offset);
-    if (!script_try(m->client, script_serving(m->client, TIERED_TOPIC, partition),
-                    API_DELETE_RECORDS, &rq, &rs)) {
+    if (!(m->awaits_trims ? script_call : script_try)(
+            m->client, script_serving(m->client, TIERED_TOPIC, partition), API_DELETE_RECORDS, &rq,
+            &rs)) {
         return KAFKA_NETWORK_EXCEPTION;
     }
     const struct delete_records_response_partition *got = &rs.topics.at[0].partitions.at[0];
@@ -286,6 +287,10 @@ void tiered_check_bucket(const struct tiered_model *m)
                        i, r.range.start, r.range.end);
         SCENARIO_CHECK(m->expires || r.range.start <= trimmed,
                        "the manifest of partition %d starts at %" PRId64, i, r.range.start);
+        SCENARIO_CHECK(r.list.count == 0 || r.range.start >= m->partitions[i].trim_acked,
+                       "a restore of partition %d would start at %" PRId64
+                       ", after an acknowledged trim to %" PRId64,
+                       i, r.range.start, m->partitions[i].trim_acked);
         for (int broker = 0; broker < m->stage->count && !m->expires; broker++) {
             const struct partition *p = script_replica(m->client, broker, TIERED_TOPIC, i);
 

@@ -1,7 +1,7 @@
 /* tests/sim/tiered_model.h: a tiered topic on a simulated cluster, what its clients were told, and what the bucket must hold.
  *
- * PROMISES  An acknowledged record stays readable until it is trimmed, and a trimmed one never comes back. Whatever a replica has
- *           deleted locally can be restored from the bucket alone. In the end the bucket has nothing else.
+ * PROMISES  An acknowledged record stays readable until it is trimmed, and a trimmed one never comes back, not even from the
+ *           bucket. Whatever a replica has deleted locally can be restored from the bucket alone. In the end the bucket has nothing else.
  */
 #pragma once
 
@@ -22,7 +22,8 @@ struct tiered_model {
     struct script_client *client; /* its arena must be reset now and then */
     struct bucket *bucket;
     int32_t partition_count;
-    bool expires; /* retention may delete acknowledged records */
+    bool expires;      /* retention may delete acknowledged records */
+    bool awaits_trims; /* for longer than the broker's timeout; a leader must be serving */
 
     int32_t serial; /* the serial number of the last record sent */
     struct tiered_partition {

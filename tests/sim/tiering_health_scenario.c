@@ -298,6 +298,7 @@ SCENARIO(tiering_retries_write_nothing_to_the_state_topic, SIM_FEW_SEEDS)
         begin(run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
     struct bucket_faults faults = BUCKET_CALM;
 
+    s->model.awaits_trims = true;
     archive(s, 2);
     faults.is_read_only = true;
     bucket_faults_set(s->model.bucket, faults);
@@ -309,7 +310,9 @@ SCENARIO(tiering_retries_write_nothing_to_the_state_topic, SIM_FEW_SEEDS)
         run_for(s, 30 * SECOND_US);
         SCENARIO_CHECK(state_records(s) == before, "the retries wrote %" PRId64 " records",
                        state_records(s) - before);
-        WAIT(s, tiered_trim(&s->model, 0, BATCH_RECORDS) == KAFKA_NONE);
+        SCENARIO_CHECK(tiered_trim(&s->model, 0, BATCH_RECORDS) == KAFKA_REQUEST_TIMED_OUT &&
+                           status(s).start == BATCH_RECORDS,
+                       "the trim does not wait for the manifest");
     }
     set_down(s, false);
     converge(s);

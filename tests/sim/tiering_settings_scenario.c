@@ -160,3 +160,53 @@ SCENARIO(tiering_uploads_when_its_settings_say, SIM_FEW_SEEDS)
     CHECK_UPLOAD_MS(s, 1, 3000);
     end(s);
 }
+
+SCENARIO(tiering_trim_is_acknowledged_when_the_store_has_it, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_simply(run);
+
+    s->model.awaits_trims = true;
+    archive(s, 10);
+    SCENARIO_CHECK(tiered_trim(&s->model, 0, 3) == KAFKA_NONE, "the trim fails");
+    tiered_check_bucket(&s->model);
+    set_down(s, true);
+    for (int i = 0; i < 2; i++) {
+        SCENARIO_CHECK(tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_REQUEST_TIMED_OUT,
+                       "a trim that the store lacks did not time out");
+        SCENARIO_CHECK(local_start(s) == acked_end(s), "the outage keeps trimmed records on disk");
+    }
+    set_down(s, false);
+    WAIT(s, tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_NONE);
+    tiered_check_bucket(&s->model);
+    converge(s);
+    end(s);
+}
+
+SCENARIO(tiering_trim_passes_throttled_uploads, SIM_FEW_SEEDS)
+{
+    const struct script_topic other = {"other", 80, {0}, 1, {TIERED_FOR_EVER}};
+    struct stage *s =
+        begin(run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
+
+    s->model.awaits_trims = true;
+    archive(s, 4);
+    script_create(s->model.client, &other);
+    script_set_broker_config(s->model.client, 0, "remote.log.manager.copy.max.bytes.per.second",
+                             "200");
+    write_batches(s, 10);
+    run_for(s, 2 * SECOND_US);
+    for (int32_t i = 0; i < other.partitions; i++) {
+        const struct script_batch batch = {other.name, i, -1, 10, 1};
+
+        WAIT(s, script_produce(s->model.client, 0, &batch).error == KAFKA_NONE);
+    }
+    /* The uploads must finish although each one is interrupted. */
+    for (int64_t offset = 1; status(s).end < acked_end(s); offset++) {
+        SCENARIO_CHECK(offset < 4 * BATCH_RECORDS, "trims starve the uploads");
+        run_for(s, 10 * SECOND_US);
+        SCENARIO_CHECK(tiered_trim(&s->model, 0, offset) == KAFKA_NONE,
+                       "a trim waits for the quota");
+        tiered_check_bucket(&s->model);
+    }
+    end(s);
+}

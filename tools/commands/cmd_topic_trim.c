@@ -215,7 +215,8 @@ static enum err send_delete_records(struct trimming *t, int32_t leader)
         .broker = leader, .api = API_DELETE_RECORDS, .request = &rq, .response = &rs};
 
     delete_records_request_init(&rq);
-    rq.timeout_ms = (int32_t)MIN(client_timeout_ms(client), INT32_MAX);
+    /* The broker must give up first, so that its response names the partitions. */
+    rq.timeout_ms = (int32_t)MIN(client_timeout_ms(client) / 4 * 3, INT32_MAX);
     rq.topics = topics_of(t, leader);
     TRY(client_do(client, &call, t->cli->arena));
     for (int32_t i = 0; i < rs.topics.len; i++) {
@@ -252,6 +253,7 @@ static int print(struct trimming *t, bool done)
                                                 {"DELETED", "deleted", CLI_NUMBER}};
     struct cli_table *table = cli_table_begin(t->cli, columns, COUNT_OF(columns));
     int failed = 0, exit = CLI_OK;
+    bool has_timed_out = false;
 
     for (int32_t i = 0; i < t->count; i++) {
         const struct cut *cut = &t->cuts[i];
@@ -264,6 +266,7 @@ static int print(struct trimming *t, bool done)
                          "the corrupt end may already be discarded; repeat the command to delete "
                          "the other records");
             }
+            has_timed_out = has_timed_out || cut->error == KAFKA_REQUEST_TIMED_OUT;
             failed++;
             continue;
         }
@@ -276,6 +279,11 @@ static int print(struct trimming *t, bool done)
             cli_cell_number(table, cut->to);
             cli_cell_known(table, cut->start < 0 ? -1 : cut->to - cut->start);
         }
+    }
+    if (has_timed_out) {
+        cli_note(t->cli,
+                 "a trim that timed out may be in effect, but a restore could undo it; look for a "
+                 "failing object store in 'weir cluster health', and repeat the trim");
     }
     return cli_table_end_partly(table, t->count - failed, failed, exit);
 }
