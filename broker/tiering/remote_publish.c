@@ -13,8 +13,9 @@
 
 enum {
     EXPORT_WAIT_US = 20 * US_PER_MS,
-    INTERVAL_US = 1000 * 1000
-}; /* a busy partition uploads several objects for each manifest */
+    INTERVAL_US = 1000 * US_PER_MS, /* a busy partition uploads several objects for each manifest */
+    TRIM_INTERVAL_US = 100 * US_PER_MS, /* limits the requests that a loop of trims causes */
+};
 
 struct publication {
     struct remote_job job;
@@ -37,6 +38,13 @@ uint64_t remote_publish_due_us(const struct tiered_log *t)
         return TIERED_NEVER;
     }
     return s->published_us == 0 ? 0 : tiered_until_us(t, s->published_us + INTERVAL_US);
+}
+
+uint64_t remote_publish_early_us(const struct tiered_log *t)
+{
+    return tiered_log_delays_trim(t) && remote_publish_due_us(t) != TIERED_NEVER
+               ? tiered_until_us(t, t->session->published_us + TRIM_INTERVAL_US)
+               : TIERED_NEVER;
 }
 
 /* Returns ERR_AGAIN while spilled producers are being read, or the log awaits a rescan. */

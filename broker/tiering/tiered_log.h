@@ -276,6 +276,8 @@ extern const struct remote_job_kind remote_import_job, remote_upload_job, remote
 uint64_t remote_upload_due_us(struct tiered_log *t, size_t *bytes);
 uint64_t remote_rewrite_due_us(struct tiered_log *t, size_t *bytes);
 uint64_t remote_publish_due_us(const struct tiered_log *t);
+/* Like remote_publish_due_us(), with the shorter interval that applies while a trim waits. */
+uint64_t remote_publish_early_us(const struct tiered_log *t);
 uint64_t remote_sweep_due_us(struct tiered_log *t);
 /* The offset from which the backup keeps expired objects, or INT64_MAX. */
 int64_t remote_sweep_limit(const struct tiered_log *t);

@@ -1,7 +1,7 @@
 /* broker/tiering/tiered_schedule.c: chooses and starts a partition's next job, and backs off after failures.
  *
  * The manifest comes first, because local deletion waits for it. Sweeps and rewrites come before uploads, because they are rare and an
- * upload can always be due.
+ * upload can always be due. A trim gets an early manifest only if nothing else is due, so that many trims cannot stop the other jobs.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -124,6 +124,10 @@ static struct choice choose(struct tiered_log *t)
                  .kind = &remote_sweep_job, .work = WORK_SWEEP, .wait_us = remote_sweep_due_us(t)});
     consider(t, &best, rewrite);
     consider(t, &best, upload);
+    consider(t, &best,
+             (struct choice){.kind = &remote_publish_job,
+                             .work = WORK_WRITE,
+                             .wait_us = remote_publish_early_us(t)});
     if ((best.wanted != 0 || t->may_be_old) && !t->session->is_store_checked) {
         best = (struct choice){.wait_us = TIERED_NEVER};
         consider(t, &best, (struct choice){.kind = &remote_store_check_job, .work = WORK_LOAD});

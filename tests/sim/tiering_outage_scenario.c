@@ -289,3 +289,27 @@ SCENARIO(tiering_silent_store_delays_producers_only_briefly, SIM_FEW_SEEDS)
     WAIT(s, status(s).failure == NULL);
     end(s);
 }
+
+SCENARIO(tiering_trim_command_waits_for_the_store, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+    struct command how = terminal(s);
+
+    archive(s, 3);
+    s->model.partitions[0].trim_sent = 2;
+    set_down(s, true);
+    struct command_result r =
+        command_run(&how, "topic trim " TIERED_TOPIC " --to 1 --yes" ORIGINAL);
+
+    SCENARIO_CHECK(r.status != 0 && strstr(r.err, "a restore could undo it") != NULL, "%s", r.err);
+    power_off(s, 0);
+    set_down(s, false);
+    cluster_stage_configure(&s->cluster, 0, "weir.remote.heartbeat.interval.ms", "10000");
+    power_on(s, 0);
+    write_batches(s, 1);
+    r = command_run(&how, "topic trim " TIERED_TOPIC " --to 2 --yes" ORIGINAL);
+    SCENARIO_CHECK(r.status == 0 && strstr(r.err, "waiting for 1 of 1") != NULL, "%s", r.err);
+    s->model.partitions[0].trim_acked = 2;
+    tiered_check_bucket(&s->model);
+    end(s);
+}

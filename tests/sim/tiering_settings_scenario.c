@@ -167,8 +167,13 @@ SCENARIO(tiering_trim_is_acknowledged_when_the_store_has_it, SIM_FEW_SEEDS)
 
     s->model.awaits_trims = true;
     archive(s, 10);
-    SCENARIO_CHECK(tiered_trim(&s->model, 0, 3) == KAFKA_NONE, "the trim fails");
-    tiered_check_bucket(&s->model);
+    const uint64_t started_us = sim_now(s->sim);
+
+    for (int64_t offset = 1; offset <= 10; offset++) {
+        SCENARIO_CHECK(tiered_trim(&s->model, 0, offset) == KAFKA_NONE, "the trim fails");
+        tiered_check_bucket(&s->model);
+    }
+    SCENARIO_CHECK(sim_now(s->sim) - started_us < 7 * SECOND_US, "each trim takes a second");
     set_down(s, true);
     for (int i = 0; i < 2; i++) {
         SCENARIO_CHECK(tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_REQUEST_TIMED_OUT,

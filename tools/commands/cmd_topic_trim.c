@@ -4,6 +4,7 @@
  * FORMAT   START is the new log start offset, and DELETED its distance from the old one. A position outside the log is
  *          clamped to its start or end.
  * CORRUPT  A log whose end is hidden by corruption reports no end offset. Only `--to end` trims it, and the plan has no START for it.
+ * WAITING  A tiered partition times out while its object store is slow, or is being checked after a restart. Its trim is then repeated.
  * FAILURE  Partitions fail independently, each with a line on standard error. The exit code shows whether all or some failed.
  */
 #include "tools/cli/cli_internal.h"
@@ -15,13 +16,14 @@
 
 #include <stdio.h>
 
-enum { TO_HIGH_WATERMARK = -1 };
+enum { TO_HIGH_WATERMARK = -1, PATIENCE_TIMEOUTS = 5 };
 
 struct cut {
     struct bytes topic;
     int32_t partition, leader;
     int64_t start, to; /* start: -1 if the end is hidden */
     enum kafka_error error;
+    bool is_done; /* not part of the next round of requests */
 };
 
 struct trimming {
@@ -174,7 +176,7 @@ static struct delete_records_request_topics topics_of(const struct trimming *t, 
 
     for (int32_t i = 0; i < t->count && topics.len > 0; i++) {
         const struct cut *cut = &t->cuts[i];
-        if (cut->leader != leader) {
+        if (cut->leader != leader || cut->is_done) {
             continue;
         }
         struct delete_records_request_topic *last = len == 0 ? NULL : &topics.at[len - 1];
@@ -230,11 +232,43 @@ static enum err send_delete_records(struct trimming *t, int32_t leader)
 static bool is_leader_done(const struct trimming *t, int32_t at)
 {
     for (int32_t i = 0; i < at; i++) {
-        if (t->cuts[i].leader == t->cuts[at].leader) {
+        if (t->cuts[i].leader == t->cuts[at].leader && !t->cuts[i].is_done) {
             return true;
         }
     }
     return false;
+}
+
+/* Sends one request to each leader, and counts the trims to repeat. That of a hidden end is not one, because it would delete new records. */
+static int send_round(struct trimming *t, int32_t *left)
+{
+    for (int32_t i = 0; i < t->count; i++) {
+        if (!t->cuts[i].is_done && !is_leader_done(t, i)) {
+            CLI_TRY(cli_check(t->cli, send_delete_records(t, t->cuts[i].leader), "trim"));
+        }
+    }
+    *left = 0;
+    for (struct cut *cut = t->cuts; cut < t->cuts + t->count; cut++) {
+        cut->is_done = cut->error != KAFKA_REQUEST_TIMED_OUT || cut->to == TO_HIGH_WATERMARK;
+        *left += !cut->is_done;
+    }
+    return CLI_OK;
+}
+
+static int send_all(struct trimming *t)
+{
+    struct cli *c = t->cli;
+    const uint64_t started_us = env_now_us(c->env);
+    int32_t left;
+
+    CLI_TRY(send_round(t, &left));
+    while (left > 0 &&
+           (int64_t)((env_now_us(c->env) - started_us) / US_PER_MS) / PATIENCE_TIMEOUTS <
+               client_timeout_ms(c->client)) {
+        cli_note(c, "waiting for %d of %d partitions to confirm the trim", left, t->count);
+        CLI_TRY(send_round(t, &left));
+    }
+    return CLI_OK;
 }
 
 /* A denial applies to the whole topic, so it is reported once. */
@@ -282,8 +316,9 @@ static int print(struct trimming *t, bool done)
     }
     if (has_timed_out) {
         cli_note(t->cli,
-                 "a trim that timed out may be in effect, but a restore could undo it; look for a "
-                 "failing object store in 'weir cluster health', and repeat the trim");
+                 "a trim that timed out may be in effect, but a restore could undo it; "
+                 "follow any advice of 'weir cluster health' about the object store, and repeat "
+                 "the trim");
     }
     return cli_table_end_partly(table, t->count - failed, failed, exit);
 }
@@ -316,9 +351,6 @@ int command_topic_trim(struct cli *c)
         return print(&t, false);
     }
     CLI_TRY(confirm(&t));
-    for (int32_t i = 0; i < t.count; i++) {
-        enum err e = is_leader_done(&t, i) ? OK : send_delete_records(&t, t.cuts[i].leader);
-        CLI_TRY(cli_check(c, e, "trim"));
-    }
+    CLI_TRY(send_all(&t));
     return print(&t, true);
 }
