@@ -289,7 +289,10 @@ static void start_probe(struct directory_watch *w, struct probe *p)
 {
     const struct directory_roster *r = p->node->directories->roster;
 
-    p->writes = p->now.errors != p->probed.errors ||
+    /* The copy of a move is written on the read lane, and may be the disk's only work. */
+    const bool is_lane_silent = w->round - MAX(p->read, p->written) >= STALL_ROUNDS;
+
+    p->writes = p->now.errors != p->probed.errors || is_lane_silent ||
                 (w->round - p->written >= STEP_ROUNDS && p->now.writes != p->probed.writes) ||
                 (p->now.is_waiting && p->progressed < w->round) || is_needed_for_comparison(w, p);
     /* Otherwise this home could later displace its own successor. */

@@ -15,8 +15,11 @@
 #include "storage/move/plog_move.h"
 #include "storage/plog_raft.h"
 
-/* The bounds of a tiered partition's timeout. The upper one is below the request timeout of common clients. */
-enum { REMOTE_WAIT_US_MIN = 3 * 1000 * 1000, REMOTE_WAIT_US_MAX = 20 * 1000 * 1000 };
+enum {
+    CHECK_US = 1000 * 1000,           /* also the shortest timeout of a tiered partition */
+    COPY_WAIT_US = 2 * 1000 * 1000,   /* a hanging disk must not hold up the connection */
+    REMOTE_WAIT_US = 20 * 1000 * 1000 /* below the request timeout of common clients */
+};
 
 static void trim_back_home(struct partition_op *op)
 {
@@ -98,8 +101,8 @@ static bool is_durable(struct partition *p, const struct trim *t)
 {
     struct partition_observer *o = observers_remote(p);
 
-    return replica_start_holds(&p->replica, t->local_start, t->mark) &&
-           plog_move_save_start(p->log, t->local_start) &&
+    return plog_move_save_start(p->log, t->local_start) &&
+           replica_start_holds(&p->replica, t->local_start, t->mark) &&
            (o == NULL || o->hooks->remote_publish_start(o, t->local_start));
 }
 
@@ -138,16 +141,19 @@ static bool must_wait(struct partition *p, const struct trim *t)
            (o != NULL && !o->hooks->remote_trim(o, t->log_start));
 }
 
-/* An observer may keep the records for as long as a transaction is open, and the object store may be down. The wait for a majority needs
- * no limit, because it ends with the leadership. */
+/* An observer may keep the records for as long as a transaction is open, and a disk or the object store may hang. The wait for a majority
+ * needs no limit, because it ends with the leadership. */
 static uint64_t wait_limit_us(struct partition *p, const struct trim *t)
 {
     if (t->waits && observers_deletable_end(p, t->log_start) < t->log_start) {
         return t->timeout_us;
     }
-    return observers_remote(p) == NULL ? UINT64_MAX
-                                       : MIN(MAX(t->timeout_us, (uint64_t)REMOTE_WAIT_US_MIN),
-                                             (uint64_t)REMOTE_WAIT_US_MAX);
+    if (!t->waits && !plog_move_save_start(p->log, t->local_start)) {
+        return COPY_WAIT_US;
+    }
+    return observers_remote(p) == NULL
+               ? UINT64_MAX
+               : MIN(MAX(t->timeout_us, (uint64_t)CHECK_US), (uint64_t)REMOTE_WAIT_US);
 }
 
 static void check_time(struct timer *timer)
@@ -157,7 +163,7 @@ static void check_time(struct timer *timer)
     const uint64_t waited_us = p->core->now_us - t->started_us, limit_us = wait_limit_us(p, t);
 
     if (waited_us < limit_us) {
-        core_timer(p->core, timer, MIN(limit_us - waited_us, (uint64_t)REMOTE_WAIT_US_MIN));
+        core_timer(p->core, timer, MIN(limit_us - waited_us, (uint64_t)CHECK_US));
     } else {
         list_remove(&p->trims_waiting, &t->link);
         trim_finish(t, KAFKA_REQUEST_TIMED_OUT);
@@ -185,7 +191,7 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         list_add_last(&p->trims_waiting, &t->link);
         t->started_us = p->core->now_us;
         t->timer.fire = check_time;
-        core_timer(p->core, &t->timer, MIN(t->timeout_us, (uint64_t)REMOTE_WAIT_US_MIN));
+        core_timer(p->core, &t->timer, MIN(t->timeout_us, (uint64_t)CHECK_US));
     }
 }
 

@@ -467,6 +467,32 @@ SCENARIO(log_dir_moves_leave_no_trimmed_records_in_a_copy, SIM_FEW_SEEDS)
     script_client_end(m.client);
 }
 
+SCENARIO(log_dir_moves_release_a_trim_when_the_target_hangs, SIM_FEW_SEEDS)
+{
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    struct moving m;
+
+    begin(&m, run, NULL);
+    append(&m, false);
+    script_set_broker_config(m.client, 0, THROTTLE, "10");
+    (void)script_try_move(m.client, 0, &sole, "/a");
+    script_sleep(m.client, (uint64_t)10 * SECOND_US);
+    sim_disk_fault_add(
+        m.disks[0][0],
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_WRITE, .nth = 1, .for_ever = true, .slow_us = (uint64_t)60 * SECOND_US});
+    const struct command_result r =
+        command_run(&how, "topic trim " SOLE " --to 1 --yes -b 10.0.0.1");
+
+    SCENARIO_CHECK(r.status == 0 && strstr(r.err, "waiting for") != NULL, "%s", r.err);
+    SCENARIO_CHECK(directory_status(m.stage.brokers[0].node, 1).is_offline,
+                   "the hang is not reported");
+    sim_disk_faults_clear(m.disks[0][0]);
+    script_sleep(m.client, (uint64_t)120 * SECOND_US);
+    append(&m, false);
+    script_client_end(m.client);
+}
+
 /* Elections truncate logs that are being copied, and reassignments remove them. */
 SCENARIO(log_dir_moves_keep_votes_and_records, SIM_FEW_SEEDS)
 {

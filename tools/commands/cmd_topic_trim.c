@@ -16,7 +16,7 @@
 
 #include <stdio.h>
 
-enum { TO_HIGH_WATERMARK = -1, PATIENCE_TIMEOUTS = 5 };
+enum { TO_HIGH_WATERMARK = -1, PATIENCE_TIMEOUTS = 5, ROUND_MS = 2000 };
 
 struct cut {
     struct bytes topic;
@@ -208,6 +208,17 @@ static void note(struct trimming *t, struct bytes topic,
     }
 }
 
+/* The broker must give up before the client. It gets a short time if its trims can be repeated, because the other leaders wait. */
+static int32_t broker_timeout_ms(const struct trimming *t, int32_t leader)
+{
+    int64_t limit_ms = ROUND_MS;
+
+    for (const struct cut *cut = t->cuts; cut < t->cuts + t->count; cut++) {
+        limit_ms = cut->leader == leader && cut->to == TO_HIGH_WATERMARK ? INT32_MAX : limit_ms;
+    }
+    return (int32_t)MIN(client_timeout_ms(t->cli->client) / 4 * 3, limit_ms);
+}
+
 static enum err send_delete_records(struct trimming *t, int32_t leader)
 {
     struct client *client = t->cli->client;
@@ -217,8 +228,7 @@ static enum err send_delete_records(struct trimming *t, int32_t leader)
         .broker = leader, .api = API_DELETE_RECORDS, .request = &rq, .response = &rs};
 
     delete_records_request_init(&rq);
-    /* The broker must give up first, so that its response names the partitions. */
-    rq.timeout_ms = (int32_t)MIN(client_timeout_ms(client) / 4 * 3, INT32_MAX);
+    rq.timeout_ms = broker_timeout_ms(t, leader);
     rq.topics = topics_of(t, leader);
     TRY(client_do(client, &call, t->cli->arena));
     for (int32_t i = 0; i < rs.topics.len; i++) {
@@ -259,13 +269,16 @@ static int send_all(struct trimming *t)
 {
     struct cli *c = t->cli;
     const uint64_t started_us = env_now_us(c->env);
-    int32_t left;
+    int32_t left, shown = 0;
 
     CLI_TRY(send_round(t, &left));
     while (left > 0 &&
            (int64_t)((env_now_us(c->env) - started_us) / US_PER_MS) / PATIENCE_TIMEOUTS <
                client_timeout_ms(c->client)) {
-        cli_note(c, "waiting for %d of %d partitions to confirm the trim", left, t->count);
+        if (left != shown) {
+            cli_note(c, "waiting for %d of %d partitions to confirm the trim", left, t->count);
+            shown = left;
+        }
         CLI_TRY(send_round(t, &left));
     }
     return CLI_OK;
@@ -287,7 +300,7 @@ static int print(struct trimming *t, bool done)
                                                 {"DELETED", "deleted", CLI_NUMBER}};
     struct cli_table *table = cli_table_begin(t->cli, columns, COUNT_OF(columns));
     int failed = 0, exit = CLI_OK;
-    bool has_timed_out = false;
+    bool is_unconfirmed = false;
 
     for (int32_t i = 0; i < t->count; i++) {
         const struct cut *cut = &t->cuts[i];
@@ -300,7 +313,8 @@ static int print(struct trimming *t, bool done)
                          "the corrupt end may already be discarded; repeat the command to delete "
                          "the other records");
             }
-            has_timed_out = has_timed_out || cut->error == KAFKA_REQUEST_TIMED_OUT;
+            is_unconfirmed = is_unconfirmed || cut->error == KAFKA_REQUEST_TIMED_OUT ||
+                             cut->error == KAFKA_NOT_LEADER_OR_FOLLOWER;
             failed++;
             continue;
         }
@@ -314,11 +328,11 @@ static int print(struct trimming *t, bool done)
             cli_cell_known(table, cut->start < 0 ? -1 : cut->to - cut->start);
         }
     }
-    if (has_timed_out) {
+    if (is_unconfirmed) {
         cli_note(t->cli,
-                 "a trim that timed out may be in effect, but a restore could undo it; "
-                 "follow any advice of 'weir cluster health' about the object store, and repeat "
-                 "the trim");
+                 "an unconfirmed trim may be in effect, but a failover or a restore could undo "
+                 "it\n  follow any advice of 'weir cluster health' about the object store or a "
+                 "disk, and repeat the trim");
     }
     return cli_table_end_partly(table, t->count - failed, failed, exit);
 }
