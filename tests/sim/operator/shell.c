@@ -102,6 +102,10 @@ static const char *repeat(struct estate *e, const struct site *s, const char *li
 
             line = estate_text(e, "%s --from=%.*s", line, (int)strcspn(name, ";"), name);
         }
+        /* The source of a drill is running, and may save a new ACL between two attempts. A repeated restore adds that only on request. */
+        if (strstr(line, "--read-only") != NULL && strstr(r.err, "--again adds them") != NULL) {
+            line = estate_text(e, "%s --again", line);
+        }
         if (strstr(r.out, "a group had not finished at the checkpoint") != NULL) {
             delete_unused_groups(e);
         }
