@@ -7,6 +7,7 @@
  *          to tell a slow disk from a slow machine. After any silence, a stall needs a longer one, for PATIENT_ROUNDS.
  * READS    The cache answers a probe's read, so only the stores' own reads show a hang. Building an index can take very long, so they
  *          never take a directory offline. A single read is timed only while it is the disk's oldest, so a long queue is no hang.
+ *          While the read lane completes nothing, the probe writes, because that lane also writes the copies of moves.
  * SPACE    A store notices a full disk only when it writes, and then tries to free space for seconds. So the leaders of all cores
  *          leave once any store has lacked space for SHORTAGE_ROUNDS. That is not repeated until none has for RELIEF_ROUNDS.
  */
@@ -289,7 +290,6 @@ static void start_probe(struct directory_watch *w, struct probe *p)
 {
     const struct directory_roster *r = p->node->directories->roster;
 
-    /* The copy of a move is written on the read lane, and may be the disk's only work. */
     const bool is_lane_silent = w->round - MAX(p->read, p->written) >= STALL_ROUNDS;
 
     p->writes = p->now.errors != p->probed.errors || is_lane_silent ||

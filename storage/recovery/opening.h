@@ -2,6 +2,7 @@
  *
  *     plog_open.c   the steps, file names and checkpoint      opening_scan.c   scans the files past the checkpoint
  *     plog_redo.c   replays the journal into the files       opening_checkpoint.c   replaces the checkpoint
+ *     opening_start.c   a start that is saved elsewhere      opening_producers.c   the producers of deleted segments
  */
 #pragma once
 
