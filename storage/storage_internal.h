@@ -367,7 +367,6 @@ struct store {
     uint64_t removal_rests_us;          /* until then */
     uint64_t removal_due_us;            /* of that file */
     uint64_t removal_appended;          /* stats.append_bytes when a step last made up for them */
-    uint32_t discards;                  /* folders of moves that are being removed */
     bool removing, removal_late, removal_keeps_pace;
     struct compaction *compaction; /* of one log at a time; NULL: none */
     struct compaction_claim compaction_claim;

@@ -13,7 +13,7 @@
 #include "broker/core/directories.h"
 #include "broker/image/balancer_intents.h"
 #include "broker/partition/directory_moves.h"
-#include "storage/move/move_folder.h"
+#include "storage/move/plog_move.h"
 
 /* Differences between two directories, in percentage points. */
 enum { SKEW_GAP = 20, FULL_GAP = 10, EVEN_GAP = 5 };

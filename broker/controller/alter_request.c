@@ -4,6 +4,7 @@
  *          (broker/controller/alter_config.c), against the newest state there is.
  * START    A share group's start offset is final, and its partitions' leaders choose it by share.auto.offset.reset. So that setting is
  *          acknowledged only when every live broker has it.
+ * TIERING  Disabling tiered storage deletes records. It is acknowledged, also when it is repeated, only when the object store knows that.
  * LOGGERS  A log level is not metadata. The node that was asked changes it at once, even without a controller.
  * FAILURE  The metadata log does not take the change: then nothing was changed, and each thing is told so.
  */
@@ -11,8 +12,10 @@
 
 #include "broker/controller/broker_catch_up.h"
 #include "broker/controller/dead_letter_topics.h"
+#include "broker/controller/folder_deletion_wait.h"
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
+#include "broker/image/remote_folders.h"
 #include "broker/security/access.h"
 #include "broker/security/audit_change.h"
 
@@ -78,10 +81,52 @@ static void brokers_caught_up(void *context, int32_t lagging)
     all->done(all);
 }
 
+/* Returns the topic if the item has disabled its tiering, and the object store does not know that yet. Otherwise returns NULL. */
+static const struct image_topic *awaits_store(const struct config_alterations *all,
+                                              const struct config_alteration *a)
+{
+    const struct image *image = all->rq->core->image;
+    const struct image_topic *t = a->error == KAFKA_NONE && a->type == RESOURCE_TOPIC
+                                      ? image_topic_by_name(image, a->name)
+                                      : NULL;
+    bool is_set = a->replace;
+
+    for (int32_t i = 0; t != NULL && i < a->count; i++) {
+        is_set =
+            is_set || topic_config_find(a->alters[i].key) == TOPIC_CONFIG_REMOTE_STORAGE_ENABLE;
+    }
+    return t != NULL && is_set && !t->settings.remote.enabled &&
+                   remote_deletion_is_pending(image, t->id)
+               ? t
+               : NULL;
+}
+
+static void store_awaited(void *context)
+{
+    struct config_alterations *all = context;
+    bool awaits_brokers = false;
+
+    for (int32_t i = 0; i < all->count; i++) {
+        struct config_alteration *a = &all->items[i];
+
+        if (awaits_store(all, a) != NULL) {
+            a->error = KAFKA_REQUEST_TIMED_OUT;
+            a->message = BYTES("Tiered storage is disabled, " FOLDER_DELETION_ADVICE);
+        }
+        awaits_brokers = awaits_brokers || sets_share_start(a);
+    }
+    if (awaits_brokers) {
+        broker_catch_up_start(all->rq, brokers_caught_up, all);
+    } else {
+        all->done(all);
+    }
+}
+
 static void alterations_decided(struct metadata_change *change)
 {
     struct config_alterations *all = CONTAINER_OF(change, struct config_alterations, change);
-    bool awaits_brokers = false;
+    struct uuid *topic_ids = ARENA_ARRAY(all->rq->arena, struct uuid, all->count);
+    int32_t topic_count = 0;
 
     for (int32_t i = 0; i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
@@ -89,12 +134,16 @@ static void alterations_decided(struct metadata_change *change)
             a->error = metadata_error_of(change->err);
             a->message = BYTES("The change could not be written to the metadata log.");
         }
-        awaits_brokers = awaits_brokers || sets_share_start(a);
+        const struct image_topic *topic = awaits_store(all, a);
+
+        if (topic != NULL && topic_ids != NULL) {
+            topic_ids[topic_count++] = topic->id;
+        }
     }
-    if (awaits_brokers && !all->validate_only) {
-        broker_catch_up_start(all->rq, brokers_caught_up, all);
-    } else {
+    if (all->validate_only) {
         all->done(all);
+    } else {
+        folder_deletion_wait(all->rq, topic_ids, topic_count, store_awaited, all);
     }
     request_release(all->rq);
 }

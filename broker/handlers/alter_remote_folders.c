@@ -1,5 +1,5 @@
 /* broker/handlers/alter_remote_folders.c: AlterRemoteFolders, one of Weir's own requests: the controller records the confirmed store,
- * that the cluster is a copy, or that an operator has reclaimed folders.
+ * that the cluster is a copy, that an operator has reclaimed folders, or that deletions have reached the store.
  *
  * All folders change in one metadata change. See broker/restore/store_claim.h.
  */
@@ -58,6 +58,23 @@ static void adopt_backup(struct metadata *m, const struct alter_remote_folders_r
     backup_share_folders(m);
 }
 
+static void confirm_deletions(struct metadata *m, const struct alter_remote_folders_request *in)
+{
+    for (int32_t i = 0; i < in->deletions.len; i++) {
+        const struct remote_folder_record *old = image_record_find(
+            metadata_draft(m), RECORDS_REMOTE_FOLDER,
+            &(struct remote_folder_record){.topic_id = in->deletions.at[i].topic_id,
+                                           .generation = in->deletions.at[i].generation});
+
+        if (old != NULL && old->is_deletion_pending) {
+            struct remote_folder_record folder = *old;
+
+            folder.is_deletion_pending = false;
+            metadata_put_record(m, &remote_folder_record_message, &folder);
+        }
+    }
+}
+
 static void decide(struct metadata *m, struct metadata_change *change)
 {
     const struct alteration *a = CONTAINER_OF(change, struct alteration, change);
@@ -68,6 +85,10 @@ static void decide(struct metadata *m, struct metadata_change *change)
 
     if (!image_allows(metadata_draft(m), FEATURE_LEVEL_5)) {
         a->out->error_code = KAFKA_UNSUPPORTED_VERSION;
+        return;
+    }
+    if (in->deletions.len > 0) { /* such a request has no other finding */
+        confirm_deletions(m, in);
         return;
     }
     for (int32_t i = 0; i < image_record_count(metadata_draft(m), RECORDS_REMOTE_FOLDER); i++) {

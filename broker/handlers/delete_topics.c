@@ -1,15 +1,17 @@
 /* broker/handlers/delete_topics.c: DeleteTopics by name or, from version 6 on, by id (KIP-516).
  *
- * The topic is gone for everybody when this is answered: every core has the image without it. Its files follow
- * in the background. A topic named twice, or by name and by id, is refused and not deleted.
+ * The response follows when every core has the image without the topic, and the object store knows that a tiered topic is deleted. Its
+ * files and objects are deleted in the background. A topic named twice, or by name and by id, is refused and not deleted.
  */
 #include "schema/delete_topics.h"
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/deleted_queues.h"
+#include "broker/controller/folder_deletion_wait.h"
 #include "broker/controller/names.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/queue_expiry.h"
+#include "broker/image/remote_folders.h"
 #include "broker/security/audit_change.h"
 #include "broker/security/quota.h"
 
@@ -20,6 +22,8 @@ struct deletion {
     struct request *rq;
     struct delete_topics_response *out;
     struct bytes expiry_stamp;
+    struct uuid *deleted_ids; /* has room for all topics of the request */
+    int32_t deleted_count;
 };
 
 static void refuse_delete_topics(struct delete_topics_response_topic *out, enum kafka_error error,
@@ -66,10 +70,26 @@ static void decide_delete_topics(struct metadata *m, struct metadata_change *cha
         } else if (!quota_admits_mutation(metadata_core(m), d->rq, topic->partition_count)) {
             refuse_delete_topics(out, KAFKA_THROTTLING_QUOTA_EXCEEDED, QUOTA_MUTATION_MESSAGE);
         } else {
+            d->deleted_ids[d->deleted_count++] = topic->id;
             queues += deleted_queues_remove_topic(m, topic);
         }
     }
     deleted_queues_trim(m, queues);
+}
+
+static void report_pending(void *context)
+{
+    const struct deletion *d = context;
+
+    for (int32_t i = 0; i < d->out->responses.len; i++) {
+        struct delete_topics_response_topic *out = &d->out->responses.at[i];
+
+        if (out->error_code == KAFKA_NONE &&
+            remote_deletion_is_pending(d->rq->core->image, out->topic_id)) {
+            refuse_delete_topics(out, KAFKA_REQUEST_TIMED_OUT,
+                                 BYTES("The topic is deleted, " FOLDER_DELETION_ADVICE));
+        }
+    }
 }
 
 static void deleted(struct metadata_change *change)
@@ -81,6 +101,9 @@ static void deleted(struct metadata_change *change)
             refuse_delete_topics(&d->out->responses.at[i], metadata_error_of(change->err),
                                  BYTES("The change could not be written to the metadata log."));
         }
+    }
+    if (change->err == OK) {
+        folder_deletion_wait(d->rq, d->deleted_ids, d->deleted_count, report_pending, d);
     }
     request_release(d->rq);
 }
@@ -192,6 +215,10 @@ void handle_delete_topics(struct request *rq, const struct delete_topics_request
         check_access(rq, &out->responses.at[i]);
     }
     refuse_doubles(d);
+    d->deleted_ids = ARENA_ARRAY(rq->arena, struct uuid, out->responses.len);
+    if (rq->arena->exhausted) {
+        return;
+    }
     request_hold(rq);
     audit_change_submit(rq, &d->change);
 }

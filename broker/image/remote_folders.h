@@ -42,13 +42,25 @@ static inline bool remote_folder_is_owned(const struct image *image,
     return folder->access == REMOTE_FOLDER_OWNED && !image_is_inherited(image);
 }
 
+/* True from the deletion of an owned folder until the store shows it: in the heartbeat, or as an empty folder if heartbeats are off. A
+ * restore could use the folder meanwhile. */
+static inline bool remote_folder_awaits_store(const struct image *image,
+                                              const struct remote_folder_record *folder)
+{
+    return folder->is_deletion_pending && remote_folder_is_owned(image, folder);
+}
+
+/* True if any folder of the topic awaits the store. The topic may be deleted, or tiered again. */
+bool remote_deletion_is_pending(const struct image *image, struct uuid topic_id);
+
 /* A summary of all folders, including deleted ones, except those in the state REMOTE_FOLDER_READ_ONLY. */
 struct remote_folders_summary {
     int32_t owned_count;
-    int32_t reclaim_term; /* the highest reclaim term of any folder */
-    int64_t store_id;     /* 0 means no store is confirmed */
-    bool lacks_store_id;  /* at least one owned folder has no store id */
-    bool is_copy;         /* no folder is owned, and at least one is REMOTE_FOLDER_OF_COPY */
+    int32_t pending_count; /* see remote_folder_awaits_store() */
+    int32_t reclaim_term;  /* the highest reclaim term of any folder */
+    int64_t store_id;      /* 0 means no store is confirmed */
+    bool lacks_store_id;   /* at least one owned folder has no store id */
+    bool is_copy;          /* no folder is owned, and at least one is REMOTE_FOLDER_OF_COPY */
 };
 
 /* Takes time in proportion to the number of folders. */

@@ -6,16 +6,22 @@
 
 #include "broker/config/config.h"
 #include "broker/config/config_value.h"
+#include "broker/image/internal_topics.h"
 #include "broker/image/remote_folders.h"
 
 void remote_folder_delete(struct metadata *m, struct uuid topic_id)
 {
-    const struct remote_folder_record *folder = remote_folder_of(metadata_draft(m), topic_id);
+    const struct image *draft = metadata_draft(m);
+    const struct remote_folder_record *folder = remote_folder_of(draft, topic_id);
 
     if (folder != NULL) {
         struct remote_folder_record deleted = *folder;
 
         deleted.deleted = true;
+        /* Nothing is uploaded before __remote_log_state exists. */
+        deleted.is_deletion_pending = image_allows(draft, FEATURE_LEVEL_8) &&
+                                      remote_folder_is_owned(draft, folder) &&
+                                      image_topic_by_name(draft, REMOTE_STATE_TOPIC) != NULL;
         metadata_put_record(m, &remote_folder_record_message, &deleted);
     }
 }

@@ -347,6 +347,11 @@ enum kafka_error directory_move_request(const struct partition *p, int directory
     return KAFKA_NONE;
 }
 
+int64_t directory_move_next_id(const struct core *c, int64_t id)
+{
+    return draw_id(c, (enum move_origin)(id & 1));
+}
+
 bool directory_move_resume(struct core *c, const struct interrupted_move *move)
 {
     struct placement *x =
@@ -385,6 +390,21 @@ struct directory_move_status directory_move_status(const struct partition *p)
         s.lag = plog_end(p->log) - plog_start(p->log);
     }
     return s;
+}
+
+bool directory_move_has_unused_copy(const struct partition *p)
+{
+    const struct placement *x = find(moves_of(p->core), &p->key);
+
+    if (x == NULL) {
+        return false;
+    }
+    core_for_each_store (p->core, s) {
+        if (store_has_unused_copy(s, p->log)) {
+            return true;
+        }
+    }
+    return x->move != NULL && plog_move_has_ended(x->move);
 }
 
 /* ---- hooks ---- */

@@ -23,12 +23,17 @@ struct directory_move_status {
 };
 struct directory_move_status directory_move_status(const struct partition *p);
 
+/* True from the end of a move until its unused folder has lost its name, or that disk is offline. No event follows. */
+bool directory_move_has_unused_copy(const struct partition *p);
+
 struct interrupted_move {
     struct plog_key partition;
     uint64_t replica_id;
     int target;
     int64_t id;
 };
+/* Returns a new id for a move with the same origin. */
+int64_t directory_move_next_id(const struct core *c, int64_t id);
 /* At startup: queues the move again. Returns false if its copy is not wanted. */
 bool directory_move_resume(struct core *c, const struct interrupted_move *move);
 

@@ -2,6 +2,8 @@
  *
  * A copy becomes the log only if its source says that it has left. Any other folder is removed only if the log has a live folder, or
  * if the node no longer has that replica. Otherwise everything stays, and the replica is offline.
+ *
+ * An unused folder loses its name before the node serves, because later trims do not reach it.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -87,6 +89,28 @@ static struct core *owner_of(const struct core *c, const struct move_folder *f,
     return out->replica_id != 0 && is_same_key(&key, &f->key) ? owner : NULL;
 }
 
+static void discard(struct move_folder f)
+{
+    if (move_folder_retire(&f) == OK || move_folder_remove(&f) != OK) {
+        move_folder_discard(&f);
+    }
+}
+
+/* The move continues in an empty folder with another id. That is made first, so that a crash does not end the move. */
+static void resume(struct core *owner, struct interrupted_move *move, const struct move_folder *f)
+{
+    struct move_folder next = *f;
+
+    if (!move_folder_is_empty(f)) {
+        next.id = move->id = directory_move_next_id(owner, f->id);
+        (void)move_folder_make(&next); /* the move makes it again, or fails */
+        discard(*f);
+    }
+    if (!directory_move_resume(owner, move)) {
+        discard(next);
+    }
+}
+
 static enum err settle(const struct core *c, const struct move_folder *f)
 {
     struct interrupted_move move;
@@ -101,8 +125,10 @@ static enum err settle(const struct core *c, const struct move_folder *f)
         return directories_note_offline_log(owner, &f->key);
     }
     if (owner == NULL || f->kind != FOLDER_FUTURE || live == f->store ||
-        !directory_takes_replicas(c->node, move.target) || !directory_move_resume(owner, &move)) {
-        move_folder_discard(f);
+        !directory_takes_replicas(c->node, move.target)) {
+        discard(*f);
+    } else {
+        resume(owner, &move, f);
     }
     return OK;
 }

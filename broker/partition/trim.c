@@ -8,6 +8,9 @@
  */
 #include "broker/partition/trim.h"
 
+#include "broker/image/remote_folders.h"
+#include "broker/objects/object_store.h"
+#include "broker/partition/directory_moves.h"
 #include "broker/partition/lost_end.h"
 #include "broker/partition/machine.h"
 #include "broker/partition/remote_log.h"
@@ -16,6 +19,7 @@
 #include "storage/plog_raft.h"
 
 enum {
+    FIRST_CHECK_US = 10 * 1000,       /* the checks then become rarer */
     CHECK_US = 1000 * 1000,           /* also the shortest timeout of a tiered partition */
     COPY_WAIT_US = 2 * 1000 * 1000,   /* a hanging disk must not hold up the connection */
     REMOTE_WAIT_US = 20 * 1000 * 1000 /* below the request timeout of common clients */
@@ -96,14 +100,27 @@ static enum err move_start(struct partition *p, struct trim *t)
     return OK;
 }
 
-/* True if no failover can undo the trim, and no restore from the object store or from the copy of an unfinished move. */
+/* True if the store may still have a restorable folder from before tiering was disabled. An operator ends that wait for a store that is
+ * gone by removing it from the broker's settings. */
+static bool has_former_folder(const struct partition *p)
+{
+    return object_store_exists(p->core->node) &&
+           remote_deletion_is_pending(p->core->image, p->key.topic_id);
+}
+
+static bool copies_have_start(struct partition *p, const struct trim *t)
+{
+    return plog_move_save_start(p->log, t->local_start) && !directory_move_has_unused_copy(p);
+}
+
+/* True if no failover can undo the trim, and no restore from the object store or from a folder of a move. */
 static bool is_durable(struct partition *p, const struct trim *t)
 {
     struct partition_observer *o = observers_remote(p);
 
-    return plog_move_save_start(p->log, t->local_start) &&
-           replica_start_holds(&p->replica, t->local_start, t->mark) &&
-           (o == NULL || o->hooks->remote_publish_start(o, t->local_start));
+    return copies_have_start(p, t) && replica_start_holds(&p->replica, t->local_start, t->mark) &&
+           (o == NULL || o->hooks->remote_publish_start(o, t->local_start)) &&
+           !has_former_folder(p);
 }
 
 /* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. A repeated trim must wait
@@ -148,25 +165,28 @@ static uint64_t wait_limit_us(struct partition *p, const struct trim *t)
     if (t->waits && observers_deletable_end(p, t->log_start) < t->log_start) {
         return t->timeout_us;
     }
-    if (!t->waits && !plog_move_save_start(p->log, t->local_start)) {
+    if (!t->waits && !copies_have_start(p, t)) {
         return COPY_WAIT_US;
     }
-    return observers_remote(p) == NULL
+    return observers_remote(p) == NULL && !has_former_folder(p)
                ? UINT64_MAX
                : MIN(MAX(t->timeout_us, (uint64_t)CHECK_US), (uint64_t)REMOTE_WAIT_US);
 }
 
+/* No event tells that an unused copy or a former folder is gone, so this also polls. */
 static void check_time(struct timer *timer)
 {
     struct trim *t = CONTAINER_OF(timer, struct trim, timer);
     struct partition *p = t->op.at;
     const uint64_t waited_us = p->core->now_us - t->started_us, limit_us = wait_limit_us(p, t);
+    const uint64_t pause_us = MIN(MAX(waited_us / 2, (uint64_t)FIRST_CHECK_US), (uint64_t)CHECK_US);
+    const bool is_done = !t->waits && is_durable(p, t);
 
-    if (waited_us < limit_us) {
-        core_timer(p->core, timer, MIN(limit_us - waited_us, (uint64_t)CHECK_US));
+    if (!is_done && waited_us < limit_us) {
+        core_timer(p->core, timer, MIN(limit_us - waited_us, pause_us));
     } else {
         list_remove(&p->trims_waiting, &t->link);
-        trim_finish(t, KAFKA_REQUEST_TIMED_OUT);
+        trim_finish(t, is_done ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT);
     }
 }
 
@@ -191,7 +211,7 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         list_add_last(&p->trims_waiting, &t->link);
         t->started_us = p->core->now_us;
         t->timer.fire = check_time;
-        core_timer(p->core, &t->timer, MIN(t->timeout_us, (uint64_t)CHECK_US));
+        core_timer(p->core, &t->timer, FIRST_CHECK_US);
     }
 }
 

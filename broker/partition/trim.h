@@ -3,8 +3,8 @@
  * The operation completes when the new log start is durable on a majority of the replicas, so that no crash or failover can bring the
  * records back. Segments that lie entirely below it are deleted, including the active one if no records remain.
  *
- * It also waits until the object store and the copy of an unfinished move have the new start, so that a restore cannot bring the records
- * back either. If that takes too long, the result is REQUEST_TIMED_OUT, although clients may already see the new start.
+ * It also waits until the object store and the folders of a move have the new start or can no longer be used, so that a restore cannot
+ * bring the records back either. If that takes too long, the result is REQUEST_TIMED_OUT, although clients may already see the new start.
  */
 #pragma once
 

@@ -449,6 +449,20 @@ static void broker_answered(struct task *t)
     }
 }
 
+/* A deposed writer must not withdraw a deletion that may have been acknowledged. */
+static bool has_missed_deletion(const struct image *image, const struct cluster_heartbeat *h)
+{
+    for (int32_t i = 0; h->metadata_offset > image_version(image) && i < h->folders.len; i++) {
+        const struct remote_folder_record *own = remote_folder_of(image, h->folders.at[i].topic_id);
+
+        if (h->folders.at[i].deleted && own != NULL &&
+            own->folder_id == h->folders.at[i].folder_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
 {
     struct core *c = claim->store.task.core;
@@ -456,7 +470,8 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     bool is_witness = h->writer_id != c->node->broker_id || !has_other_broker(c);
     bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
 
-    claim->holds = claim->may_write = claim->is_current = true;
+    claim->holds = claim->is_current = true;
+    claim->may_write = !has_missed_deletion(c->image, h);
     claim->reclaim_term = h->reclaim_term;
     claim->takeovers = h->takeovers;
     claim->evidence = EVIDENCE_HAD_ACCESS;

@@ -5,6 +5,7 @@
  * REPEAT Leaders may still be uploading when the deletion is committed, so the folder is emptied on the schedule of an incident.
  * STORE  In a wrong store every folder is empty. So a node that has never seen a key in the folder removes the record only if its store
  *        has the cluster's heartbeat. The node may have written that heartbeat itself, so it also lets the other brokers try first.
+ * REPORT Without heartbeats, only an empty folder tells a restore of the deletion. So the first emptying is reported to the controller.
  * OWNER  The record of a read-only folder is removed at once. An owner file is overwritten with REMOTE_OWNER_NOBODY.
  */
 #include "broker/tiering/remote_purge.h"
@@ -20,10 +21,13 @@
 #include "broker/tiering/shared_objects.h"
 #include "broker/tiering/tiering.h"
 #include "broker/tiering/tiering_core.h"
+#include "schema/alter_remote_folders.h"
 #include "schema/apis.h"
 #include "schema/remove_remote_folder.h"
 
 #include <stdio.h>
+
+#define NO_CONTROLLER "the controller does not respond"
 
 enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ACCESS_US = 500 * 1000 };
 
@@ -57,6 +61,7 @@ struct purge_job {
     struct remote_key after; /* where the next page begins */
     struct bytes content;
     struct remove_remote_folder_response response;
+    struct alter_remote_folders_response report_response;
 };
 
 /* ---- one folder ---- */
@@ -69,8 +74,8 @@ static bool is_not_owner_file(struct remote_job *j, struct bytes key)
     return !bytes_equal(key, remote_key_view(&owner));
 }
 
-static remote_step listed, read_owner, delete_page, list_more, emptied, heartbeat_read,
-    remove_record, removed;
+static remote_step listed, read_owner, delete_page, list_more, report, reported, emptied,
+    heartbeat_read, remove_record, removed;
 
 static void start(struct remote_job *j)
 {
@@ -115,7 +120,7 @@ static void delete_page(struct remote_job *j)
 
     ASSERT(j->folder->deleted);
     if (j->is_foreign) {
-        emptied(j);
+        report(j);
     } else if (j->has_owner_file && f->release != RELEASE_GRANTED &&
                store_has_heartbeats(j->core)) {
         f->release = RELEASE_AWAITED;
@@ -130,10 +135,37 @@ static void delete_page(struct remote_job *j)
 static void list_more(struct remote_job *j)
 {
     if (j->after.len == 0) {
-        emptied(j);
+        report(j);
     } else {
         remote_topic_folder(j->folder, &j->key);
         remote_job_list(j, 0, listed);
+    }
+}
+
+static void report(struct remote_job *j)
+{
+    struct alter_remote_folders_request_deletion deletion = {.topic_id = j->folder->topic_id,
+                                                             .generation = j->folder->generation};
+    const struct alter_remote_folders_request request = {.deletions = {&deletion, 1}};
+
+    if (store_has_heartbeats(j->core) || !j->folder->is_deletion_pending) {
+        emptied(j);
+        return;
+    }
+    remote_job_call(j,
+                    (struct task_call){.to = task_controller(),
+                                       .api = API_ALTER_REMOTE_FOLDERS,
+                                       .in = &request,
+                                       .out = &((struct purge_job *)j)->report_response},
+                    reported);
+}
+
+static void reported(struct remote_job *j)
+{
+    if (j->task.err == OK && ((struct purge_job *)j)->report_response.error_code == KAFKA_NONE) {
+        emptied(j);
+    } else {
+        remote_job_fail(j, NO_CONTROLLER);
     }
 }
 
@@ -196,9 +228,8 @@ static void removed(struct remote_job *j)
 {
     const struct purge_job *job = (struct purge_job *)j;
 
-    remote_job_fail(j, j->task.err == OK && job->response.error_code == KAFKA_NONE
-                           ? NULL
-                           : "the controller does not respond");
+    remote_job_fail(j, j->task.err == OK && job->response.error_code == KAFKA_NONE ? NULL
+                                                                                   : NO_CONTROLLER);
 }
 
 static const struct remote_job_kind purge_job_kind = {"delete objects", sizeof(struct purge_job),

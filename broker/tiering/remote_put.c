@@ -55,6 +55,7 @@ static uint64_t charge(struct tiered_log *t, size_t bytes)
     return tiered_until_us(t, q->until_us);
 }
 
+/* An early manifest is no reason to yield, because the next job would be this upload again. */
 static bool yields_to_trim(const struct tiered_log *t)
 {
     return tiered_log_delays_trim(t) && remote_publish_due_us(t) == 0 &&

@@ -127,7 +127,7 @@ enum err move_folders_find(struct store *s, struct move_folders *out)
     return first;
 }
 
-static enum err look_up(const struct move_folder *f)
+static enum err look_up(const struct move_folder *f, bool *is_empty)
 {
     char path[ENV_PATH_BYTES];
     struct buf names;
@@ -136,21 +136,32 @@ static enum err look_up(const struct move_folder *f)
     buf_init(&names, NAMES_BYTES_MAX);
     const enum err e = env_list(f->store->env, path, &names);
 
+    *is_empty = e == OK && names.len == 0;
     buf_deinit(&names);
     return e;
 }
 
 bool move_folder_exists(const struct move_folder *f)
 {
-    return look_up(f) == OK;
+    bool is_empty;
+
+    return look_up(f, &is_empty) == OK;
+}
+
+bool move_folder_is_empty(const struct move_folder *f)
+{
+    bool is_empty;
+
+    return look_up(f, &is_empty) == OK && is_empty;
 }
 
 bool move_folder_has_left(struct store *s, const struct plog_config *log)
 {
     struct move_folder f = {.store = s, .key = log->key, .kind = FOLDER_LIVE};
+    bool is_empty;
 
     (void)snprintf(f.topic, sizeof(f.topic), "%.*s", BYTES_ARG(log->topic));
-    return touch_marker(&f, ENV_OPEN_READ) == OK && look_up(&f) == ERR_NOT_FOUND;
+    return touch_marker(&f, ENV_OPEN_READ) == OK && look_up(&f, &is_empty) == ERR_NOT_FOUND;
 }
 
 /* ---- changing ---- */
@@ -237,16 +248,32 @@ struct discard_job {
     struct move_folder folder;
 };
 
-static void discard_work(struct store_job *j)
+enum err move_folder_retire(struct move_folder *f)
 {
-    const struct move_folder *f = &CONTAINER_OF(j, struct discard_job, job)->folder;
+    bool is_empty;
+
+    if (f->kind != FOLDER_DELETE && look_up(f, &is_empty) != ERR_NOT_FOUND) {
+        TRY(move_folder_rename(f, FOLDER_DELETE));
+    }
+    f->kind = FOLDER_DELETE;
+    return OK;
+}
+
+enum err move_folder_remove(const struct move_folder *f)
+{
     char path[ENV_PATH_BYTES];
 
-    /* A folder that has lost files should not keep its name, but a full disk may refuse the rename. */
-    const bool is_renamed = f->kind != FOLDER_DELETE && move_folder_rename(f, FOLDER_DELETE) == OK;
+    move_folder_path(f, path);
+    return remove_dir(f->store->env, path, true);
+}
 
-    path_as(f, is_renamed ? FOLDER_DELETE : f->kind, path);
-    j->err = remove_dir(j->env, path, true);
+static void discard_work(struct store_job *j)
+{
+    struct move_folder f = CONTAINER_OF(j, struct discard_job, job)->folder;
+
+    /* A folder that has lost files should not keep its name, but a full disk may refuse the rename. */
+    (void)move_folder_retire(&f);
+    j->err = move_folder_remove(&f);
 }
 
 static void discard_drop(struct store_job *j)
@@ -256,7 +283,7 @@ static void discard_drop(struct store_job *j)
 
 static void discard_done(struct store *s, struct store_job *j)
 {
-    s->discards--;
+    (void)s;
     if (j->err != OK) {
         log_warn("cannot remove an unused copy of a replica; will retry at the next startup",
                  "cause=\"%s\"", j->why);
@@ -264,22 +291,25 @@ static void discard_done(struct store *s, struct store_job *j)
     discard_drop(j);
 }
 
+bool move_folder_is_reachable(const struct move_folder *f)
+{
+    return f->store->flush_lane != NULL && f->store->flush_err != ERR_IO;
+}
+
 void move_folder_discard(const struct move_folder *f)
 {
     struct store *s = f->store;
-    struct discard_job *x =
-        s->flush_lane == NULL || s->flush_err == ERR_IO ? NULL : mem_alloc(sizeof(*x));
+    struct discard_job *x = move_folder_is_reachable(f) ? mem_alloc(sizeof(*x)) : NULL;
 
     if (x != NULL) {
         *x = (struct discard_job){
             .job = {.work = discard_work, .done = discard_done, .drop = discard_drop},
             .folder = *f};
-        s->discards++;
         store_submit(s, s->config.slow_lane, &x->job);
     }
 }
 
-bool store_is_discarding(const struct store *s)
+const struct move_folder *move_folder_discarded_by(const struct store_job *j)
 {
-    return s->discards > 0;
+    return j->work == discard_work ? &CONTAINER_OF(j, const struct discard_job, job)->folder : NULL;
 }

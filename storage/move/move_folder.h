@@ -8,6 +8,8 @@
 #include "base/array.h"
 #include "storage/store.h"
 
+struct store_job;
+
 enum move_folder_kind {
     FOLDER_LIVE,   /* the log's own folder */
     FOLDER_FUTURE, /* the copy; complete if a FOLDER_LEFT has the same id */
@@ -37,6 +39,8 @@ void move_folders_prepare(const struct store *s);
 enum err move_folders_find(struct store *s, struct move_folders *out);
 /* True only if the folder is known to exist. */
 bool move_folder_exists(const struct move_folder *f);
+/* True only if the folder is known to exist without files. */
+bool move_folder_is_empty(const struct move_folder *f);
 /* True only if a move is known to have taken the log from this disk. Any journal entries that it has there are then void. */
 bool move_folder_has_left(struct store *s, const struct plog_config *log);
 /* Creates the folder durably, unless it exists. */
@@ -45,7 +49,16 @@ enum err move_folder_make(const struct move_folder *f);
 enum err move_folder_sync_name(const struct move_folder *f);
 /* Renames the folder durably. After ERR_NOSPACE nothing has changed. After ERR_IO it may have either name. */
 enum err move_folder_rename(const struct move_folder *f, enum move_folder_kind to);
+/* Renames the folder to FOLDER_DELETE, unless it has that kind or does not exist. Updates f->kind only on success. */
+enum err move_folder_retire(struct move_folder *f);
+/* Removes the folder and its files. That takes long for a large one. */
+enum err move_folder_remove(const struct move_folder *f);
 
-/* These two do not block, and run on the store's core. A folder that cannot be removed stays until the next startup. */
+/* ---- these do not block, and run on the store's core ---- */
+
+/* False if the store is offline or closed. */
+bool move_folder_is_reachable(const struct move_folder *f);
+/* Removes the folder in the background. A folder that cannot be removed stays until the next startup. */
 void move_folder_discard(const struct move_folder *f);
-bool store_is_discarding(const struct store *s);
+/* Returns the folder, as it was given, if this is a job of move_folder_discard(). Otherwise returns NULL. */
+const struct move_folder *move_folder_discarded_by(const struct store_job *j);

@@ -23,13 +23,32 @@ enum { OLD_JOURNAL_WAIT_US = 60 * 1000 * 1000 };
 static const char source_is_full[] =
     "the source is too full to complete the replica's files: free some space there first";
 
-static bool has_ended(const struct plog_move *m)
+bool plog_move_has_ended(const struct plog_move *m)
 {
     return m->state >= MOVE_DONE;
 }
 
+/* The folder that an operator could mistake for a current copy, or NULL. */
+static struct move_folder *unused_folder(struct plog_move *m)
+{
+    return m->removes == REMOVE_COPY ? &m->copy : m->removes == REMOVE_SOURCE ? &m->source : NULL;
+}
+
+static enum err retire(struct plog_move *m)
+{
+    (void)move_folder_retire(unused_folder(m)); /* the removal tries again */
+    return OK;
+}
+
+/* Trims wait for the unused folder, so it is first renamed in a quick lane, without allocating memory. */
 static void destroy(struct plog_move *m)
 {
+    struct move_folder *unused = unused_folder(m);
+
+    if (unused != NULL && m->work != retire && move_folder_is_reachable(unused)) {
+        move_submit(m, unused->store, retire, NULL);
+        return;
+    }
     if (m->removes == REMOVE_COPY || m->removes == REMOVE_BOTH) {
         move_folder_discard(&m->copy);
     }
@@ -410,7 +429,7 @@ void plog_move_step(struct plog_move *m, size_t piece_bytes)
     if (plog_move_check(m) == MOVE_PAUSED && now_us >= m->pause_until_us) {
         give_up_pause(m, now_us);
     }
-    if (m->is_busy || has_ended(m)) {
+    if (m->is_busy || plog_move_has_ended(m)) {
         return;
     }
     if (m->state == MOVE_READY && piece_bytes > 0) {
@@ -487,15 +506,50 @@ static void release(struct plog_move *m)
 void plog_move_free(struct plog_move *m)
 {
     ASSERT(m->state != MOVE_COMMITTING);
-    if (!has_ended(m)) {
+    if (!plog_move_has_ended(m)) {
         move_fail(m, "");
     }
     release(m);
 }
 
+static const struct plog_move *freed_move_of(const struct store_job *j)
+{
+    const struct plog_move *m =
+        j->work == job_work ? CONTAINER_OF(j, const struct plog_move, job) : NULL;
+
+    return m != NULL && m->config.log == NULL ? m : NULL;
+}
+
+bool store_is_discarding(const struct store *s)
+{
+    list_for_each (&s->jobs, link) {
+        const struct store_job *j = CONTAINER_OF(link, const struct store_job, link);
+
+        if (freed_move_of(j) != NULL || move_folder_discarded_by(j) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool store_has_unused_copy(const struct store *s, const struct plog *l)
+{
+    list_for_each (&s->jobs, link) {
+        const struct store_job *j = CONTAINER_OF(link, const struct store_job, link);
+        const struct plog_move *m = freed_move_of(j);
+        const struct move_folder *f = m != NULL ? &m->copy : move_folder_discarded_by(j);
+
+        if (f != NULL && (m != NULL || f->kind != FOLDER_DELETE) && s->flush_err != ERR_IO &&
+            f->key.partition == l->key.partition && uuid_equal(f->key.topic_id, l->key.topic_id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void plog_move_close(struct plog_move *m)
 {
-    if (!has_ended(m)) {
+    if (!plog_move_has_ended(m)) {
         end(m, m->state == MOVE_COMMITTING ? MOVE_UNSURE : MOVE_FAILED, "");
     }
     m->removes = REMOVE_NOTHING;

@@ -45,6 +45,8 @@ uint64_t plog_move_take_written(struct plog_move *m);
 bool plog_move_yields(struct plog_move *m);
 /* Only checks whether the log and both disks still work, and returns the state. */
 enum plog_move_state plog_move_check(struct plog_move *m);
+/* True from MOVE_DONE on. Unlike plog_move_check(), it changes nothing. */
+bool plog_move_has_ended(const struct plog_move *m);
 /* The reason for MOVE_FAILED or MOVE_UNSURE. */
 const char *plog_move_error(const struct plog_move *m);
 /* The size of the copy, and an estimate of the offsets that it lacks. */
@@ -57,4 +59,9 @@ void plog_move_close(struct plog_move *m);
 /* True if the log has no unfinished copy, or if that copy durably starts at `offset` or later. Otherwise the copy gets the log's start
  * soon, and on_durable() follows. */
 bool plog_move_save_start(struct plog *l, int64_t offset);
+/* True while the store works on a freed move of the log, whose unused folder an operator could still mistake for a current copy. False if
+ * the store is offline. No event follows. */
+bool store_has_unused_copy(const struct store *s, const struct plog *l);
+/* True while the store removes a folder of any move. */
+bool store_is_discarding(const struct store *s);
 bool plog_is_paused(const struct plog *l);

@@ -3,105 +3,12 @@
  * MODEL    The end of a sole replica, and a file beside its segments. With a disk missing, the replica is offline or continues at its
  *          end. With both disks it has all records, and files on only one. The stage checks the replicated partitions.
  */
-#include "base/durable_file.h"
-#include "broker/core/directories.h"
 #include "broker/partition/directory_moves.h"
-#include "storage/move/move_internal.h"
-#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
-#include "tests/sim/command.h"
+#include "tests/sim/moving_stage.h"
 #include "tests/sim/nemesis.h"
-#include "tests/sim/script_log_dirs.h"
-#include "tests/sim/script_records.h"
-#include "tests/sim/sim_disk_copy.h"
-#include "tests/sim/sim_mount.h"
 
-#define SOLE     "sole"
-#define THROTTLE "replica.alter.log.dirs.io.max.bytes.per.second"
-
-enum { BROKERS_MAX = 3, SECOND_US = 1000 * 1000, PATIENCE_US = 90 * SECOND_US, VALUE_BYTES = 2000 };
 enum { OPERATIONS_MAX = 100, ROLLING_SECONDS = 300 };
-
-static const char *const paths[] = {"/a", "/b"};
-static const struct script_topic sole = {SOLE, 1, {0}, 1, {"segment.ms", "60000", NULL}};
-
-struct moving {
-    struct cluster_stage stage;
-    struct script_client *client;
-    struct sim_disk *disks[BROKERS_MAX][2];
-    int64_t end;
-};
-
-static void starting(struct cluster_stage *s, int broker)
-{
-    struct moving *m = CONTAINER_OF(s, struct moving, stage);
-
-    for (int i = 0; i < 2 && m->disks[broker][i] == NULL; i++) {
-        m->disks[broker][i] = sim_mount_add(s->brokers[broker].machine, paths[i]);
-    }
-    cluster_stage_configure(s, broker, "log.dirs", "/data0,/a,/b");
-}
-
-static const struct partition *replica(const struct moving *m)
-{
-    const struct partition *p = script_replica(m->client, 0, SOLE, 0);
-
-    SCENARIO_CHECK(p != NULL, "the replica is gone");
-    return p;
-}
-
-/* The index in `paths`, or negative. */
-static int place_of(const struct partition *p)
-{
-    return directory_of_log(p->core, p->log) - 1;
-}
-
-static const char *extra_file(const struct moving *m)
-{
-    char dir[ENV_PATH_BYTES];
-
-    plog_dir(replica(m)->log, dir);
-    return (const char *)arena_format(script_client_arena(m->client), "%s/extra%c", dir, 0).at;
-}
-
-static void append(struct moving *m, bool may_be_offline)
-{
-    const struct script_ack ack =
-        script_produce(m->client, 0, &(struct script_batch){SOLE, 0, -1, VALUE_BYTES, 1});
-
-    SCENARIO_CHECK(ack.error == KAFKA_NONE ? ack.offset == m->end
-                                           : may_be_offline && plog_is_offline(replica(m)->log),
-                   "error %d at offset %" PRId64 " of %" PRId64, ack.error, ack.offset, m->end);
-    m->end += ack.error == KAFKA_NONE;
-}
-
-static bool is_over(void *stage)
-{
-    const struct cluster_broker *b = ((const struct cluster_stage *)stage)->brokers;
-
-    return !sim_node_up(b->machine) || node_moves_are_over(b->node);
-}
-
-static void wait_for_moves(struct moving *m)
-{
-    SCENARIO_CHECK(cluster_stage_wait(&m->stage, is_over, PATIENCE_US), "a move does not end");
-}
-
-static void begin(struct moving *m, struct scenario_run *run, const char *const *settings)
-{
-    *m = (struct moving){
-        .stage = {.run = run, .count = 1, .settings = settings, .starting = starting}};
-    m->client = script_client_begin(&m->stage);
-    cluster_stage_check(&m->stage);
-    SCENARIO_CHECK(script_try_move(m->client, 0, &sole, "/a") == KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                   "wrong answer");
-    script_create(m->client, &sole);
-    SCENARIO_CHECK(place_of(replica(m)) == 0, "the wish was ignored");
-    append(m, false);
-    (void)script_try_move(m->client, 0, &sole, "/b"); /* which also makes its folder durable */
-    wait_for_moves(m);
-    sim_disk_put(m->disks[0][1], extra_file(m), BYTES("extra"));
-}
 
 static void count_record(void *context, const struct script_record *r)
 {
@@ -124,27 +31,6 @@ static void check_one_copy(struct moving *m)
                    "a file was not moved");
     SCENARIO_CHECK(sim_disk_count_files(m->disks[0][!at], "/" SOLE "/") == 0,
                    "a second copy stays");
-}
-
-/* Cuts the power, unless the process has died. `missing` is a disk, or -1. */
-static void restart(struct moving *m, int missing)
-{
-    struct sim_node *machine = m->stage.brokers[0].machine;
-
-    if (m->stage.brokers[0].node != NULL) {
-        if (sim_node_up(machine)) {
-            sim_node_power_off(machine);
-        }
-        cluster_stage_down(&m->stage, 0);
-    }
-    for (int i = 0; i < 2; i++) {
-        sim_disk_faults_clear(m->disks[0][i]);
-        sim_mount_set(machine, m->disks[0][i], i != missing);
-    }
-    (void)sim_node_restart(machine);
-    SCENARIO_CHECK(cluster_stage_up(&m->stage, 0), "no startup");
-    script_sleep(m->client, SECOND_US);
-    (void)script_try_move(m->client, 0, &sole, "/nowhere"); /* ends the old connection */
 }
 
 enum fault { POWER, KILL, ERRORS, ONE_ERROR, FULL, HANG, FAULT_COUNT };
@@ -378,118 +264,6 @@ SCENARIO(log_dir_moves_pass_one_that_falls_behind, SIM_FEW_SEEDS)
     }
     script_sleep(m.client, (uint64_t)5 * SECOND_US);
     check_one_copy(&m);
-    script_client_end(m.client);
-}
-
-static void trim_to(const struct command *how, int64_t offset)
-{
-    SCENARIO_CHECK(
-        command_run(how, "topic trim " SOLE " --to %" PRId64 " --yes -b 10.0.0.1", offset).status ==
-            0,
-        "the trim fails");
-}
-
-static int64_t witnessed_start(const struct moving *m, const char *dir)
-{
-    int64_t start;
-
-    ASSERT(witness_read_start(sim_node_env(m->stage.brokers[0].machine), dir, &start) == OK);
-    return start;
-}
-
-SCENARIO(log_dir_moves_take_the_witnessed_start_along, SIM_FEW_SEEDS)
-{
-    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
-    char source[ENV_PATH_BYTES], target[ENV_PATH_BYTES];
-    struct moving m;
-
-    begin(&m, run, NULL);
-    append(&m, false);
-    trim_to(&how, 1);
-    plog_dir(replica(&m)->log, source);
-    (void)script_try_move(m.client, 0, &sole, "/a");
-    wait_for_moves(&m);
-    plog_dir(replica(&m)->log, target);
-    SCENARIO_CHECK(witnessed_start(&m, source) == 0 && witnessed_start(&m, target) == 1,
-                   "the start has not moved");
-    witness_raise_start(sim_node_env(m.stage.brokers[0].machine), source, 2);
-    script_set_broker_config(m.client, 0, THROTTLE, "100");
-    (void)script_try_move(m.client, 0, &sole, "/b");
-    script_sleep(m.client, SECOND_US);
-    SCENARIO_CHECK(place_of(replica(&m)) == 0 && witnessed_start(&m, source) == 0,
-                   "the start of a lost folder stays during the copy");
-    wait_for_moves(&m);
-    SCENARIO_CHECK(witnessed_start(&m, source) == 1, "the start has not moved back");
-    script_client_end(m.client);
-}
-
-/* The copy replaces the source's folder, because without the source disk the replica would need a recovery first. */
-SCENARIO(log_dir_moves_leave_no_trimmed_records_in_a_copy, SIM_FEW_SEEDS)
-{
-    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
-    char source[ENV_PATH_BYTES], copy[ENV_PATH_BYTES], mark[ENV_PATH_BYTES];
-    int64_t start = 1;
-    struct moving m;
-
-    begin(&m, run, NULL);
-    while (m.end < 60) {
-        append(&m, false);
-    }
-    trim_to(&how, start);
-    script_set_broker_config(m.client, 0, THROTTLE, "10000");
-    (void)script_try_move(m.client, 0, &sole, "/a");
-    script_sleep(m.client, (uint64_t)3 * SECOND_US);
-    if (run->seed % 3 > 0) {
-        start = run->seed % 3 == 1 ? 5 : 55; /* within the copy, or beyond its end */
-        sim_disk_fault_add(m.disks[0][0],
-                           &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
-                                                    .path_part = "-future/checkpoint",
-                                                    .nth = 1,
-                                                    .slow_us = SECOND_US});
-        trim_to(&how, start);
-    }
-    move_folder_path(&replica(&m)->log->move.running->copy, copy);
-    sim_disk_copy(m.disks[0][0], copy, m.disks[0][1], "/b/saved");
-    (void)script_try_move(m.client, 0, &sole, "/b");
-    wait_for_moves(&m);
-    plog_dir(replica(&m)->log, source);
-    node_stop_begin(m.stage.brokers[0].node);
-    cluster_stage_stop_end(&m.stage, 0);
-    sim_disk_copy(m.disks[0][1], "/b/saved", m.disks[0][1], source);
-    sim_disk_put(m.disks[0][1], small_file_path(source, "lost-end", mark), BYTES("replaced\n"));
-    for (int i = 0; i < 2; i++) {
-        restart(&m, -1);
-        const struct plog *l = replica(&m)->log;
-
-        SCENARIO_CHECK(plog_end(l) > 5 && plog_start(l) == MIN(start, plog_end(l)),
-                       "the copy has offsets %" PRId64 " to %" PRId64, plog_start(l), plog_end(l));
-    }
-    script_client_end(m.client);
-}
-
-SCENARIO(log_dir_moves_release_a_trim_when_the_target_hangs, SIM_FEW_SEEDS)
-{
-    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
-    struct moving m;
-
-    begin(&m, run, NULL);
-    append(&m, false);
-    script_set_broker_config(m.client, 0, THROTTLE, "10");
-    (void)script_try_move(m.client, 0, &sole, "/a");
-    script_sleep(m.client, (uint64_t)10 * SECOND_US);
-    sim_disk_fault_add(
-        m.disks[0][0],
-        &(struct sim_disk_fault){
-            .op = SIM_DISK_WRITE, .nth = 1, .for_ever = true, .slow_us = (uint64_t)60 * SECOND_US});
-    const struct command_result r =
-        command_run(&how, "topic trim " SOLE " --to 1 --yes -b 10.0.0.1");
-
-    SCENARIO_CHECK(r.status == 0 && strstr(r.err, "waiting for") != NULL, "%s", r.err);
-    SCENARIO_CHECK(directory_status(m.stage.brokers[0].node, 1).is_offline,
-                   "the hang is not reported");
-    sim_disk_faults_clear(m.disks[0][0]);
-    script_sleep(m.client, (uint64_t)120 * SECOND_US);
-    append(&m, false);
     script_client_end(m.client);
 }
 

@@ -334,7 +334,7 @@ SCENARIO(restore_snapshots_follow_the_metadata_and_go_with_the_last_topic, SIM_F
                 (const char *const[]){"share.auto.offset.reset", "earliest", NULL}) == KAFKA_NONE);
     run_for(s, 8 * (uint64_t)SECOND_US);
     SCENARIO_CHECK(metadata_snapshot_count(s) > before, "a changed setting waits for the interval");
-    WAIT(s, tiered_delete(&s->model) == KAFKA_NONE);
+    WAIT(s, tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_NONE);
     WAIT(s, bucket_object_count(s->model.bucket) == 0);
     end(s);
 }

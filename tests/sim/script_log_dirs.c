@@ -1,14 +1,17 @@
 /* tests/sim/script_log_dirs.c: the request, and what the scenarios look at afterwards.
  *
- * Both log_dir_moves_scenario.c and the all-features scenario use it.
+ * Both moving_stage.h and the all-features scenario use it.
  */
 #include "tests/sim/script_log_dirs.h"
 
 #include "broker/core/directories.h"
 #include "schema/alter_replica_log_dirs.h"
-#include "storage/move/move_folder.h"
+#include "schema/delete_records.h"
+#include "storage/move/move_internal.h"
 
-enum { PATHS_BYTES_MAX = 64 << 20 };
+#include <stdio.h>
+
+enum { PATHS_BYTES_MAX = 64 << 20, TRIM_TIMEOUT_MS = 3000 };
 
 enum kafka_error script_try_move_many(struct script_client *c, int broker,
                                       const struct script_topic *topics, int32_t count,
@@ -57,4 +60,58 @@ int sim_disk_count_files(const struct sim_disk *d, const char *path_part)
     }
     buf_deinit(&paths);
     return count;
+}
+
+enum kafka_error script_try_trim(struct script_client *c, int broker, const char *topic,
+                                 int64_t offset)
+{
+    struct delete_records_request_partition part = {.offset = offset};
+    struct delete_records_request_topic of = {.name = bytes_of(topic), .partitions = {&part, 1}};
+    const struct delete_records_request rq = {.topics = {&of, 1}, .timeout_ms = TRIM_TIMEOUT_MS};
+    struct delete_records_response rs;
+
+    return script_try(c, broker, API_DELETE_RECORDS, &rq, &rs)
+               ? rs.topics.at[0].partitions.at[0].error_code
+               : KAFKA_NETWORK_EXCEPTION;
+}
+
+/* A folder whose checkpoint is incomplete is not served. */
+static int64_t start_beside(struct sim_disk *d, const char *segment)
+{
+    char path[ENV_PATH_BYTES];
+    struct checkpoint c = {0};
+    struct buf file;
+
+    (void)snprintf(path, sizeof(path), "%.*s/" MOVE_CHECKPOINT,
+                   (int)(strrchr(segment, '/') - segment), segment);
+    buf_init(&file, CHECKPOINT_BYTES_MAX);
+    if (sim_disk_peek(d, path, &file) == OK && checkpoint_read(buf_view(&file), &c) != OK) {
+        c.start_offset = INT64_MAX;
+    }
+    const int64_t start = c.start_offset;
+
+    checkpoint_deinit(&c);
+    buf_deinit(&file);
+    return start;
+}
+
+void check_starts_of_moves(struct sim_disk *d, const char *topic, int64_t start)
+{
+    char folder[ENV_PATH_BYTES];
+    struct buf paths;
+
+    (void)snprintf(folder, sizeof(folder), "/topics/%s/", topic);
+    buf_init(&paths, PATHS_BYTES_MAX);
+    SCENARIO_CHECK(sim_disk_files(d, &paths) == OK, "too many files");
+    for (size_t at = 0; at < paths.len; at += strlen((const char *)paths.at + at) + 1) {
+        const char *path = (const char *)paths.at + at;
+
+        if (strstr(path, folder) != NULL && strstr(path, ".log") != NULL &&
+            (strstr(path, "-future/") != NULL || strstr(path, "-left/") != NULL)) {
+            SCENARIO_CHECK(start_beside(d, path) >= start,
+                           "%s would be served from %" PRId64 ", after a trim to %" PRId64, path,
+                           start_beside(d, path), start);
+        }
+    }
+    buf_deinit(&paths);
 }

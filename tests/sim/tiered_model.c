@@ -6,6 +6,7 @@
 
 #include "broker/core/node.h"
 #include "broker/image/remote_folders.h"
+#include "broker/tiering/cluster_files.h"
 #include "broker/tiering/remote_rebuild.h"
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
@@ -104,6 +105,12 @@ bool tiered_write(struct tiered_model *m, int32_t partition, int32_t records)
     return true;
 }
 
+static bool call(const struct tiered_model *m, int broker, int16_t api, const void *request,
+                 void *response)
+{
+    return (m->awaits_trims ? script_call : script_try)(m->client, broker, api, request, response);
+}
+
 enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t offset)
 {
     struct tiered_partition *p = &m->partitions[partition];
@@ -114,9 +121,8 @@ enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t 
     struct delete_records_response rs;
 
     p->trim_sent = MAX(p->trim_sent, offset);
-    if (!(m->awaits_trims ? script_call : script_try)(
-            m->client, script_serving(m->client, TIERED_TOPIC, partition), API_DELETE_RECORDS, &rq,
-            &rs)) {
+    if (!call(m, script_serving(m->client, TIERED_TOPIC, partition), API_DELETE_RECORDS, &rq,
+              &rs)) {
         return KAFKA_NETWORK_EXCEPTION;
     }
     const struct delete_records_response_partition *got = &rs.topics.at[0].partitions.at[0];
@@ -142,20 +148,19 @@ enum kafka_error tiered_alter(struct tiered_model *m, const char *name, const ch
         configs[topic.configs.len++] = (struct incremental_alter_configs_request_config){
             .name = bytes_of(settings[0]), .value = bytes_of(settings[1])};
     }
-    return script_try(m->client, any_broker(m), API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs)
+    return call(m, any_broker(m), API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs)
                ? rs.responses.at[0].error_code
                : KAFKA_NETWORK_EXCEPTION;
 }
 
-enum kafka_error tiered_delete(struct tiered_model *m)
+enum kafka_error tiered_delete(struct tiered_model *m, const char *name)
 {
-    struct delete_topics_request_topic topic = {.name = BYTES(TIERED_TOPIC)};
+    struct delete_topics_request_topic topic = {.name = bytes_of(name)};
     struct delete_topics_request rq = {.topics = {&topic, 1}, .timeout_ms = TIMEOUT_MS};
     struct delete_topics_response rs;
 
-    return script_try(m->client, any_broker(m), API_DELETE_TOPICS, &rq, &rs)
-               ? rs.responses.at[0].error_code
-               : KAFKA_NETWORK_EXCEPTION;
+    return call(m, any_broker(m), API_DELETE_TOPICS, &rq, &rs) ? rs.responses.at[0].error_code
+                                                               : KAFKA_NETWORK_EXCEPTION;
 }
 
 /* ---- reading ---- */
@@ -357,4 +362,52 @@ bool tiered_bucket_has(const struct tiered_model *m, int32_t partition, int64_t 
         }
     }
     return false;
+}
+
+struct remote_folder_record tiered_copy_folder(const struct tiered_model *m, const char *name)
+{
+    for (int i = 0; i < m->stage->count; i++) {
+        const struct remote_folder_record *r =
+            image_of(m, i) == NULL
+                ? NULL
+                : remote_folder_of(image_of(m, i), script_topic_id(m->client, name));
+
+        if (r != NULL) {
+            return (struct remote_folder_record){.topic_id = r->topic_id,
+                                                 .generation = r->generation,
+                                                 .topic_name = bytes_of(name),
+                                                 .folder_id = r->folder_id};
+        }
+    }
+    return (struct remote_folder_record){0};
+}
+
+bool tiered_heartbeat_has_deleted(const struct tiered_model *m,
+                                  const struct remote_folder_record *folder)
+{
+    for (uint32_t i = 0; i < bucket_object_count(m->bucket); i++) {
+        const struct bytes key = bucket_key_at(m->bucket, i);
+        struct cluster_heartbeat h;
+
+        if (memmem(key.at, key.len, "/heartbeat", strlen("/heartbeat")) == NULL ||
+            cluster_file_read(bucket_read(m->bucket, key), script_client_arena(m->client),
+                              &cluster_heartbeat_message, &h) != OK) {
+            continue;
+        }
+        for (int32_t k = 0; k < h.folders.len; k++) {
+            if (h.folders.at[k].deleted && h.folders.at[k].folder_id == folder->folder_id) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool tiered_is_restorable(const struct tiered_model *m, const struct remote_folder_record *folder)
+{
+    struct restored r = restore(m, folder, 0);
+    const bool has_records = r.list.count > 0;
+
+    remote_list_deinit(&r.list);
+    return has_records && !tiered_heartbeat_has_deleted(m, folder);
 }

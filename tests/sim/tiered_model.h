@@ -6,6 +6,7 @@
 #pragma once
 
 #include "broker/tiering/tiering.h"
+#include "schema/metadata_records.h"
 #include "tests/sim/bucket.h"
 #include "tests/sim/script_records.h"
 
@@ -22,8 +23,9 @@ struct tiered_model {
     struct script_client *client; /* its arena must be reset now and then */
     struct bucket *bucket;
     int32_t partition_count;
-    bool expires;      /* retention may delete acknowledged records */
-    bool awaits_trims; /* for longer than the broker's timeout; a leader must be serving */
+    bool expires; /* retention may delete acknowledged records */
+    bool
+        awaits_trims; /* and deletions, for longer than the broker's timeout; a leader must be serving */
 
     int32_t serial; /* the serial number of the last record sent */
     struct tiered_partition {
@@ -46,7 +48,7 @@ enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t 
 /* Changes the settings of any topic. `settings` is name, value, ..., NULL. */
 enum kafka_error tiered_alter(struct tiered_model *m, const char *name,
                               const char *const *settings);
-enum kafka_error tiered_delete(struct tiered_model *m);
+enum kafka_error tiered_delete(struct tiered_model *m, const char *name);
 /* Writes, reads and sometimes trims, and then calls tiered_check_bucket(). Any node may be down. */
 void tiered_act(struct tiered_model *m);
 
@@ -59,6 +61,12 @@ void tiered_check_records(struct tiered_model *m, int32_t partition);
 const char *tiered_pending(const struct tiered_model *m);
 /* Does any object contain the acknowledged record with this offset? */
 bool tiered_bucket_has(const struct tiered_model *m, int32_t partition, int64_t offset);
+/* The folder of any tiered topic, without its arrays; zeroed if no running broker knows one. `name` must outlive the result. */
+struct remote_folder_record tiered_copy_folder(const struct tiered_model *m, const char *name);
+bool tiered_heartbeat_has_deleted(const struct tiered_model *m,
+                                  const struct remote_folder_record *folder);
+/* True if a manifest of partition 0 in the folder has records, and no heartbeat says that it is deleted. */
+bool tiered_is_restorable(const struct tiered_model *m, const struct remote_folder_record *folder);
 
 /* The serving replica, or NULL. */
 const struct partition *tiered_leader(const struct tiered_model *m, int32_t partition);

@@ -148,7 +148,8 @@ static inline void delete_topic(struct stage *s)
 {
     enum kafka_error e;
 
-    WAIT(s, (e = tiered_delete(&s->model)) == KAFKA_NONE || e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    WAIT(s, (e = tiered_delete(&s->model, TIERED_TOPIC)) == KAFKA_NONE ||
+                e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
 static inline void set_down(struct stage *s, bool is_down)

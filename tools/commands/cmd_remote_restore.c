@@ -528,9 +528,9 @@ int command_remote_restore(struct cli *c)
         "warning: each partition ends at its own last upload, so a transaction may come back in "
         "part\n  if the cluster had a backup, 'weir backup restore' keeps transactions whole");
     cli_note(c,
-             "warning: changes that had not reached the store are undone\n  these can be trims "
-             "that timed out, and topics that were deleted or had their tiering disabled during a "
-             "store outage");
+             "warning: changes that had not reached the store are undone\n  these can be trims, "
+             "deletions of topics and the disabling of tiering, if they timed out or the cluster "
+             "was below feature level 8");
     restore_report_begin(&r.report, c);
     if (cli_has(c, CLI_OPT_ALL) && r.list.hidden_count > 0) {
         restore_report_count(&r.report, remote_topics_report_hidden(c, &r.list));

@@ -6,20 +6,26 @@
  *          directory fails its probes until the faults end; health reports it, and no feature loses anything.
  *          With `log_dir_hangs`, one stalls for a few seconds.
  *          With `log_dir_moves`, replicas of all topics move between the two. Every move ends, and no feature notices.
+ *          One topic is also trimmed during slow and cancelled moves. The leader's folders of those moves then have no trimmed records.
  *          After each clean shutdown, a copy replaces the second directory, and must match its inventory.
  */
 #include "broker/core/directories.h"
 #include "broker/image/leaders.h"
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/script_log_dirs.h"
+#include "tests/sim/script_records.h"
 #include "tests/sim/sim_disk_copy.h"
+
+#define TRIMMED_TOPIC "trimmed-in-motion"
 
 enum { FAIL_PERCENT = 15, GRACE_US = 2 * SECOND_US, HANG_US = 3 * SECOND_US };
 enum { MOVED_TOPICS_MAX = 16, MOVED_PARTITIONS_MAX = 4 };
+enum { TRIM_PERCENT = 30, SLOW_STEP_US = 300 * MS_US, SLOW_STEPS_MAX = 5 };
 
 struct log_dirs {
     bool is_added_later, may_fail, may_hang, has_moves;
-    int failed; /* broker; -1: none */
+    int slow_steps; /* a disk takes few planned faults */
+    int failed;     /* broker; -1: none */
 };
 
 static void draw(struct world *w, void *state)
@@ -31,6 +37,14 @@ static void draw(struct world *w, void *state)
     d->may_hang = world_option(w, "log_dir_hangs", 50);
     d->has_moves = world_option(w, "log_dir_moves", 80);
     d->failed = -1;
+}
+
+static void set_up(struct world *w, void *state)
+{
+    if (((struct log_dirs *)state)->has_moves) {
+        script_create(w->admin, &(struct script_topic){
+                                    TRIMMED_TOPIC, 1, {SCRIPT_SPREAD}, w->replicas, {NULL}});
+    }
 }
 
 static void copy_if_stopped(struct world *w, int broker)
@@ -138,6 +152,43 @@ static void move_some_topics(struct world *w)
     }
 }
 
+static void move_and_trim(struct world *w, struct log_dirs *d)
+{
+    const struct script_topic topic = {.name = TRIMMED_TOPIC, .partitions = 1};
+    const int broker = script_serving(w->admin, TRIMMED_TOPIC, 0);
+    const struct batch_builder_record records[] = {{.value = BYTES("trimmed")},
+                                                   {.value = BYTES("kept")}};
+    const struct script_ack ack =
+        script_try_produce(w->admin, TRIMMED_TOPIC, 0, records, COUNT_OF(records));
+    const struct partition *p =
+        ack.error == KAFKA_NONE ? script_replica(w->admin, broker, TRIMMED_TOPIC, 0) : NULL;
+
+    if (p == NULL || p->core->node->directories == NULL || broker == d->failed) {
+        return;
+    }
+    const int from = directory_of_log(p->core, p->log);
+    const char *first = world_text(w, "/data%d", w->cluster.brokers[broker].disks);
+    const char *paths[] = {first, world_text(w, "%s/second", first)};
+
+    if (d->slow_steps++ < SLOW_STEPS_MAX) {
+        sim_disk_fault_add(
+            world_disk(w, broker),
+            &(struct sim_disk_fault){.op = world_chance(w, 50) ? SIM_DISK_RENAME : SIM_DISK_SYNC,
+                                     .path_part = "/" TRIMMED_TOPIC "/",
+                                     .nth = 1 + world_below(w, 3),
+                                     .slow_us = SLOW_STEP_US});
+    }
+    (void)script_try_move(w->admin, broker, &topic, paths[from == 0]);
+    script_sleep(w->admin, world_below(w, SLOW_STEP_US));
+    if (world_chance(w, 50)) {
+        (void)script_try_move(w->admin, broker, &topic, paths[from != 0]);
+    }
+    if (script_try_trim(w->admin, broker, TRIMMED_TOPIC, ack.offset + 1) == KAFKA_NONE &&
+        world_is_up(w, broker)) {
+        check_starts_of_moves(world_disk(w, broker), TRIMMED_TOPIC, ack.offset + 1);
+    }
+}
+
 /* The stream's readers try all brokers and send no epoch. Real consumers depend on the leader and epoch in Metadata. */
 static bool names_working_leaders(const struct world *w, int broker)
 {
@@ -182,6 +233,9 @@ static void act(struct world *w, void *state)
     if (d->has_moves) {
         move_some_topics(w);
     }
+    if (d->has_moves && world_chance(w, TRIM_PERCENT)) {
+        move_and_trim(w, d);
+    }
     if (d->may_fail && !w->has_damage && world_chance(w, FAIL_PERCENT) &&
         replicas_are_redundant(w)) {
         d->may_fail = false;
@@ -221,6 +275,7 @@ static void calm(struct world *w, void *state)
 
 const struct part log_dirs_part = {.state_bytes = sizeof(struct log_dirs),
                                    .draw = draw,
+                                   .set_up = set_up,
                                    .starting = starting,
                                    .act = act,
                                    .problems = problems,

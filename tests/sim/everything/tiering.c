@@ -2,14 +2,20 @@
  *
  * CHECKED  The promises of tests/sim/tiered_model.h. The topics of transactions and links may become tiered too, and their own models
  *          must not notice. No restart or election is taken for a copy, or for a second history.
+ *          With `tiering_ends`, another topic is deleted, or stops being tiered and is then trimmed. Once such a step is acknowledged,
+ *          the bucket cannot restore its records. A faulty store is excepted, because its late writes wait for the next sweep.
  */
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/ledger.h"
+#include "tests/sim/script_log_dirs.h"
 #include "tests/sim/tiered_model.h"
+
+#define ENDING_TOPIC "archive-that-ends"
 
 enum {
     LEVEL_TRIES = 20,
     SPREAD_PERCENT = 30,
+    END_PERCENT = 10,
     OUTAGE_PERCENT = 5,
     RECOVERY_PERCENT = 20,
     PENDING_SECONDS = 150
@@ -21,6 +27,8 @@ struct tiering_part {
     bool is_active; /* the feature level allowed the topic */
     bool spreads;
     bool has_faults, has_outages, is_down;
+    bool has_ending_topic;
+    struct remote_folder_record ending_folder;
 };
 
 static void draw(struct world *w, void *state)
@@ -37,6 +45,7 @@ static void draw(struct world *w, void *state)
     t->spreads = world_option(w, "others_tiered", 60);
     t->has_faults = world_option(w, "faulty_store", 60);
     t->has_outages = world_option(w, "store_outages", 40);
+    t->has_ending_topic = world_option(w, "tiering_ends", 50);
     world_pick_setting(w, "weir.remote.heartbeat.interval.ms", 0, 3000);
     t->model = (struct tiered_model){
         .stage = &w->cluster, .bucket = bucket_new(w->sim), .partition_count = 1};
@@ -64,6 +73,37 @@ static void set_up(struct world *w, void *state)
                                          {"remote.storage.enable", "true", "retention.ms", "-1",
                                           "local.retention.ms", world_number(w, t->local_ms),
                                           "weir.remote.lag.max.ms", world_number(w, t->lag_ms)}});
+    if (t->has_ending_topic && image_allows(replicas_image(w), FEATURE_LEVEL_8)) {
+        script_create(w->admin, &(struct script_topic){ENDING_TOPIC,
+                                                       1,
+                                                       {SCRIPT_SPREAD},
+                                                       w->replicas,
+                                                       {"remote.storage.enable", "true",
+                                                        "remote.log.delete.on.disable", "true",
+                                                        "weir.remote.lag.max.ms", "0"}});
+        t->ending_folder = tiered_copy_folder(&t->model, ENDING_TOPIC);
+    }
+}
+
+/* Returns true if a step was acknowledged that a restore must not undo. */
+static bool take_ending_step(struct world *w, struct tiering_part *t)
+{
+    static const char *const disable[] = {"remote.storage.enable", "false", NULL};
+    const struct batch_builder_record record = {.value = BYTES("ends")};
+    const struct script_ack ack = script_try_produce(w->admin, ENDING_TOPIC, 0, &record, 1);
+    const int leader = script_serving(w->admin, ENDING_TOPIC, 0);
+    const struct partition *p =
+        leader < 0 ? NULL : script_replica(w->admin, leader, ENDING_TOPIC, 0);
+
+    if (ack.error == KAFKA_NONE && p != NULL && !p->settings.remote.enabled &&
+        world_chance(w, 50)) {
+        return script_try_trim(w->admin, leader, ENDING_TOPIC, ack.offset + 1) == KAFKA_NONE;
+    }
+    if (!world_chance(w, t->is_down ? 4 * END_PERCENT : END_PERCENT)) {
+        return false;
+    }
+    return (world_chance(w, 25) ? tiered_delete(&t->model, ENDING_TOPIC)
+                                : tiered_alter(&t->model, ENDING_TOPIC, disable)) == KAFKA_NONE;
 }
 
 static void spread(struct world *w, struct tiering_part *t)
@@ -89,6 +129,10 @@ static void act(struct world *w, void *state)
     bucket_faults_set(t->model.bucket, faults);
     tiered_act(&t->model);
     spread(w, t);
+    if (t->ending_folder.generation != 0 && take_ending_step(w, t)) {
+        SCENARIO_CHECK(t->has_faults || !tiered_is_restorable(&t->model, &t->ending_folder),
+                       "a restore would bring deleted records back");
+    }
 }
 
 static void calm(struct world *w, void *state)
