@@ -1,4 +1,7 @@
-/* broker/controller/folder_deletion_wait.c: polls the core's image. */
+/* broker/controller/folder_deletion_wait.c: polls the core's image.
+ *
+ * A deletion never becomes pending again, so each poll looks only at the topics that are left.
+ */
 #include "broker/controller/folder_deletion_wait.h"
 
 #include "broker/calls/task.h"

@@ -1,6 +1,6 @@
 /* broker/restore/cluster_backup.c: two independent cycles, so that a slow snapshot never delays a heartbeat.
  *
- *     heartbeat    every node reads and checks it (store_claim.h); the writer then replaces it, and reports its deleted folders to the controller
+ *     heartbeat    every node reads and checks it (store_claim.h); the writer then replaces it, and reports its deletions (deletion_report.h)
  *     snapshot     for each series, the writer encodes a snapshot; if that has changed, it is put and the old generations are deleted
  *
  * A series is one kind of snapshot: metadata or group offsets. A generation is one snapshot of a series.
@@ -21,12 +21,12 @@
 #include "broker/image/schema_store.h"
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/restore/backup_records.h"
+#include "broker/restore/deletion_report.h"
 #include "broker/restore/folder_release.h"
 #include "broker/restore/offsets_collector.h"
 #include "broker/restore/store_claim.h"
 #include "broker/tiering/cluster_files.h"
 #include "broker/tiering/tiering.h"
-#include "schema/apis.h"
 
 #include <stdio.h>
 
@@ -58,10 +58,7 @@ struct cluster_backup {
     struct store_claim claim; /* the claim's task also runs the heartbeat cycle */
     /* When the heartbeat was last read and written; 0 makes the read or write due at once. */
     uint64_t read_us, written_us;
-    uint64_t put_us; /* like written_us, but never reset */
-    /* The pending deletions in the heartbeat that is being written. */
-    struct alter_remote_folders_request report;
-    struct alter_remote_folders_response reported;
+    struct deletion_report deletions;
     struct folder_release release;
     /* The collector's task also runs the whole snapshot cycle. */
     struct offsets_collector collector;
@@ -173,12 +170,6 @@ static int64_t until_due_ms(const struct cluster_backup *b, uint64_t last_us)
 static task_step claim_checked, first_snapshot_written, write_heartbeat, heartbeat_written,
     deletions_reported, end_heartbeat;
 
-/* Requests wait for a heartbeat with their deletions, but some stores limit how often one key may be written. */
-static int64_t until_deletions_due_ms(const struct cluster_backup *b)
-{
-    return MAX(SOON_MS - (int64_t)((b->core->now_us - b->put_us) / US_PER_MS), 0);
-}
-
 static bool must_write_deletions(const struct core *c)
 {
     return is_writer(c) && remote_folders_summarize(c->image).pending_count > 0;
@@ -238,7 +229,6 @@ static void write_heartbeat(struct task *t)
     struct core *c = t->core;
     struct cluster_backup *b = running_backup(t);
     struct retention_limits defaults = retention_defaults(c, c->image);
-    const struct remote_folders_summary folders = remote_folders_summarize(c->image);
 
     if (!b->claim.may_write || !b->claim.is_writer || !uses_store(c->image) ||
         (b->claim.is_current && until_due_ms(b, b->written_us) > 0)) {
@@ -252,24 +242,20 @@ static void write_heartbeat(struct task *t)
         .next_producer_id = metadata_producer_id_end(c->metadata),
         .retention_ms = defaults.ms,
         .retention_bytes = defaults.bytes,
-        .folders = cluster_heartbeat_folders_new(t->arena, folders.owned_count)};
+        .folders = cluster_heartbeat_folders_new(t->arena,
+                                                 remote_folders_summarize(c->image).owned_count)};
 
-    b->report.deletions =
-        alter_remote_folders_request_deletions_new(t->arena, folders.pending_count);
-    for (int32_t i = 0, count = 0, pending = 0; count < h.folders.len; i++) {
+    for (int32_t i = 0, count = 0; count < h.folders.len; i++) {
         const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
 
         if (remote_folder_is_owned(c->image, r)) {
             h.folders.at[count++] = (struct cluster_heartbeat_folder){
                 .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
         }
-        if (remote_folder_awaits_store(c->image, r) && pending < b->report.deletions.len) {
-            b->report.deletions.at[pending++] = (struct alter_remote_folders_request_deletion){
-                .topic_id = r->topic_id, .generation = r->generation};
-        }
     }
     store_claim_sign(&b->claim, &h);
-    b->written_us = b->put_us = c->now_us;
+    deletion_report_prepare(&b->deletions, t);
+    b->written_us = c->now_us;
     b->is_folder_empty = false;
     store_task_put(t, cluster_heartbeat_key(t->arena, cluster_own_name(c->image, t->arena)),
                    cluster_file_write(t->arena, &cluster_heartbeat_message, &h), heartbeat_written);
@@ -283,22 +269,15 @@ static void heartbeat_written(struct task *t)
 
     if (t->err == OK && !is_granted && !registration_is_awaited(t->core)) {
         store_claim_check(&b->claim, true, end_heartbeat);
-    } else if (t->err == OK && is_granted && b->report.deletions.len > 0) {
-        task_call(t,
-                  (struct task_call){.to = task_controller(),
-                                     .api = API_ALTER_REMOTE_FOLDERS,
-                                     .in = &b->report,
-                                     .out = &b->reported},
-                  deletions_reported);
-    } else {
+    } else if (t->err != OK || !is_granted ||
+               !deletion_report_send(&b->deletions, t, deletions_reported)) {
         end_heartbeat(t);
     }
 }
 
-/* The next heartbeat repeats a report that has failed. */
 static void deletions_reported(struct task *t)
 {
-    t->err = OK;
+    t->err = OK; /* the heartbeat itself is written */
     end_heartbeat(t);
 }
 
@@ -541,10 +520,10 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
     if (has_other_folders || has_other_processes(old, c->image) ||
         (is_writer(c) && image_schemas(old) != image_schemas(c->image))) {
         b->read_us = b->written_us = 0;
-        schedule(b, &b->heartbeat,
-                 old == NULL               ? 0
-                 : must_write_deletions(c) ? until_deletions_due_ms(b)
-                                           : SOON_MS);
+        const int64_t ms =
+            must_write_deletions(c) ? deletion_report_delay_ms(&b->deletions, c) : SOON_MS;
+
+        schedule(b, &b->heartbeat, old == NULL ? 0 : ms);
     }
     if (old != NULL && (retention_defaults_differ(c, old, c->image) ||
                         image_backup(old).state != image_backup(c->image).state ||

@@ -16,6 +16,7 @@
 #include "broker/image/remote_folders.h"
 #include "broker/image/schema_ids.h"
 #include "broker/restore/claim_watch.h"
+#include "broker/restore/deletion_report.h"
 #include "broker/restore/directory_location.h"
 #include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
@@ -449,20 +450,6 @@ static void broker_answered(struct task *t)
     }
 }
 
-/* A deposed writer must not withdraw a deletion that may have been acknowledged. */
-static bool has_missed_deletion(const struct image *image, const struct cluster_heartbeat *h)
-{
-    for (int32_t i = 0; h->metadata_offset > image_version(image) && i < h->folders.len; i++) {
-        const struct remote_folder_record *own = remote_folder_of(image, h->folders.at[i].topic_id);
-
-        if (h->folders.at[i].deleted && own != NULL &&
-            own->folder_id == h->folders.at[i].folder_id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
 {
     struct core *c = claim->store.task.core;
@@ -471,7 +458,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
 
     claim->holds = claim->is_current = true;
-    claim->may_write = !has_missed_deletion(c->image, h);
+    claim->may_write = !heartbeat_has_later_deletion(h, c->image);
     claim->reclaim_term = h->reclaim_term;
     claim->takeovers = h->takeovers;
     claim->evidence = EVIDENCE_HAD_ACCESS;

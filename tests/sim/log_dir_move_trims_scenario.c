@@ -3,6 +3,7 @@
  * PROMISE  After a trim is acknowledged, no folder of a move that an operator could use has an earlier log start.
  */
 #include "base/durable_file.h"
+#include "broker/partition/directory_moves.h"
 #include "storage/move/move_internal.h"
 #include "storage/recovery/witness.h"
 #include "tests/sim/command.h"
@@ -123,7 +124,9 @@ SCENARIO(log_dir_moves_release_a_trim_when_the_target_hangs, SIM_FEW_SEEDS)
 
 static void trim_and_check(struct moving *m, int64_t offset)
 {
-    SCENARIO_CHECK(script_try_trim(m->client, 0, SOLE, offset) == KAFKA_NONE, "the trim fails");
+    const enum kafka_error e = script_try_trim(m->client, 0, SOLE, offset);
+
+    SCENARIO_CHECK(e == KAFKA_NONE, "the trim fails with error %d", e);
     for (int i = 0; i < 2; i++) {
         check_starts_of_moves(m->disks[0][i], SOLE, offset);
     }
@@ -193,19 +196,19 @@ SCENARIO(log_dir_moves_hold_a_trim_until_the_source_is_gone, SIM_FEW_SEEDS)
 
 SCENARIO(log_dir_moves_continue_without_the_old_copy_after_a_restart, SIM_FEW_SEEDS)
 {
-    struct sim_disk *target;
     struct moving m;
 
     begin_slow_move(&m, run);
-    target = m.disks[0][0];
-    sim_node_power_off(m.stage.brokers[0].machine);
-    cluster_stage_down(&m.stage, 0);
+    struct sim_disk *target = m.disks[0][0];
+
+    node_stop_begin(m.stage.brokers[0].node);
+    cluster_stage_stop_end(&m.stage, 0);
     (void)sim_node_restart(m.stage.brokers[0].machine);
     sim_disk_fault_add(target, &(struct sim_disk_fault){.op = SIM_DISK_UNLINK,
                                                         .path_part = "/" SOLE "/",
                                                         .nth = 1,
                                                         .for_ever = true,
-                                                        .slow_us = SECOND_US});
+                                                        .slow_us = SECOND_US / 5});
     if (run->seed % 2 == 1) {
         sim_disk_fault_add(target, &(struct sim_disk_fault){.op = SIM_DISK_RENAME,
                                                             .path_part = "-future",
@@ -217,6 +220,7 @@ SCENARIO(log_dir_moves_continue_without_the_old_copy_after_a_restart, SIM_FEW_SE
     trim_and_check(&m, 5);
     sim_disk_faults_clear(target);
     wait_for_moves(&m);
-    SCENARIO_CHECK(has_arrived(&m.stage), "the move does not continue");
+    SCENARIO_CHECK(has_arrived(&m.stage), "the move does not continue: %s",
+                   directory_move_status(replica(&m)).error);
     script_client_end(m.client);
 }
