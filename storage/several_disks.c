@@ -168,8 +168,8 @@ struct store_activity store_activity(const struct store *s)
         .oldest_read = oldest_read(s),
         .lacks_space = store_is_full(s) || held_space_is_reclaiming(s),
         .logs = s->logs.len,
-        .has_given_up =
-            s->flush_err == ERR_IO || (s->journal_err == ERR_IO && !commit_will_retry(s))};
+        .has_given_up = s->flush_err == ERR_IO || s->has_stuck_copy ||
+                        (s->journal_err == ERR_IO && !commit_will_retry(s))};
 }
 
 void store_abandon(struct store *s)

@@ -57,7 +57,8 @@ struct store_activity {
     struct pending_read oldest_read;
     bool lacks_space; /* it is full, or its appends wait while it frees space */
     size_t logs;
-    bool has_given_up; /* it refuses all appends until the next startup */
+    bool
+        has_given_up; /* it refuses all appends until the next startup, or cannot remove a folder of a move */
 };
 struct store_activity store_activity(const struct store *s);
 

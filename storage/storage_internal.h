@@ -364,6 +364,7 @@ struct store {
     struct scrub scrub;
     struct list removals;               /* struct removal: files to be removed, by time */
     struct unlinked_file unlinked_file; /* the one that is being removed */
+    bool has_stuck_copy;                /* see move_folder_discard() */
     uint64_t removal_rests_us;          /* until then */
     uint64_t removal_due_us;            /* of that file */
     uint64_t removal_appended;          /* stats.append_bytes when a step last made up for them */

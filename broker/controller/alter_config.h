@@ -58,7 +58,8 @@ struct config_alterations {
     void *out; /* the handler's answer */
     /* Fills in `out`: on core 0 after the decision, and again before the request is released. */
     void (*done)(struct config_alterations *all);
-    struct metadata_change change; /* the rest is its own */
+    struct metadata_change change;      /* the rest is its own */
+    struct awaited_deletion *deletions; /* by item */
 };
 
 /* The caller fills in the `count` items. Returns NULL if the request's arena is exhausted. */

@@ -15,7 +15,6 @@
 #include "broker/controller/folder_deletion_wait.h"
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
-#include "broker/image/remote_folders.h"
 #include "broker/security/access.h"
 #include "broker/security/audit_change.h"
 
@@ -81,11 +80,9 @@ static void brokers_caught_up(void *context, int32_t lagging)
     all->done(all);
 }
 
-/* Returns the topic if the item has disabled its tiering, and the object store does not know that yet. Otherwise returns NULL. */
-static const struct image_topic *awaits_store(const struct config_alterations *all,
-                                              const struct config_alteration *a)
+/* True if the item has set remote.storage.enable, and its topic is now not tiered. */
+static bool disables_tiering(const struct image *image, const struct config_alteration *a)
 {
-    const struct image *image = all->rq->core->image;
     const struct image_topic *t = a->error == KAFKA_NONE && a->type == RESOURCE_TOPIC
                                       ? image_topic_by_name(image, a->name)
                                       : NULL;
@@ -95,10 +92,7 @@ static const struct image_topic *awaits_store(const struct config_alterations *a
         is_set =
             is_set || topic_config_find(a->alters[i].key) == TOPIC_CONFIG_REMOTE_STORAGE_ENABLE;
     }
-    return t != NULL && is_set && !t->settings.remote.enabled &&
-                   remote_deletion_is_pending(image, t->id)
-               ? t
-               : NULL;
+    return t != NULL && is_set && !t->settings.remote.enabled;
 }
 
 static void store_awaited(void *context)
@@ -109,7 +103,7 @@ static void store_awaited(void *context)
     for (int32_t i = 0; i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
 
-        if (awaits_store(all, a) != NULL) {
+        if (all->deletions[i].is_pending) {
             a->error = KAFKA_REQUEST_TIMED_OUT;
             a->message = BYTES("Tiered storage is disabled, " FOLDER_DELETION_ADVICE);
         }
@@ -125,8 +119,6 @@ static void store_awaited(void *context)
 static void alterations_decided(struct metadata_change *change)
 {
     struct config_alterations *all = CONTAINER_OF(change, struct config_alterations, change);
-    struct uuid *topic_ids = ARENA_ARRAY(all->rq->arena, struct uuid, all->count);
-    int32_t topic_count = 0;
 
     for (int32_t i = 0; i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
@@ -134,16 +126,13 @@ static void alterations_decided(struct metadata_change *change)
             a->error = metadata_error_of(change->err);
             a->message = BYTES("The change could not be written to the metadata log.");
         }
-        const struct image_topic *topic = awaits_store(all, a);
-
-        if (topic != NULL && topic_ids != NULL) {
-            topic_ids[topic_count++] = topic->id;
-        }
+        all->deletions[i] = (struct awaited_deletion){
+            .topic = disables_tiering(all->rq->core->image, a) ? a->name : BYTES_NULL};
     }
     if (all->validate_only) {
         all->done(all);
     } else {
-        folder_deletion_wait(all->rq, topic_ids, topic_count, store_awaited, all);
+        folder_deletion_wait(all->rq, all->deletions, all->count, store_awaited, all);
     }
     request_release(all->rq);
 }
@@ -199,10 +188,12 @@ struct config_alterations *config_alterations_new(struct request *rq, int32_t co
                                                   void (*done)(struct config_alterations *all))
 {
     struct config_alteration *items = ARENA_ARRAY(rq->arena, struct config_alteration, count);
+    struct awaited_deletion *deletions = ARENA_ARRAY(rq->arena, struct awaited_deletion, count);
     struct config_alterations *all = ARENA_NEW(rq->arena, struct config_alterations);
 
     if (all != NULL) {
-        *all = (struct config_alterations){rq, items, count, validate_only, out, .done = done};
+        *all = (struct config_alterations){
+            rq, items, count, validate_only, out, .done = done, .deletions = deletions};
     }
     return all;
 }

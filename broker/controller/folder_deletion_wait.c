@@ -1,22 +1,67 @@
 /* broker/controller/folder_deletion_wait.c: polls the core's image.
  *
- * A deletion never becomes pending again, so each poll looks only at the topics that are left.
+ * The pending folders are matched with the topics once. A deletion never becomes pending again, so a poll looks only at those left.
  */
 #include "broker/controller/folder_deletion_wait.h"
 
+#include "base/array.h"
+#include "base/sort.h"
 #include "broker/calls/task.h"
+#include "broker/config/config.h"
 #include "broker/image/remote_folders.h"
 
+#include <stdlib.h>
+
 enum { POLL_US = 10 * US_PER_MS };
+
+struct pending_folder {
+    struct uuid topic_id;
+    struct awaited_deletion *deletion;
+};
 
 struct deletion_wait {
     struct task task;
     struct request *rq;
-    const struct uuid *topic_ids;
-    int32_t count; /* the later topics are confirmed */
+    ARRAY_OF(struct pending_folder) folders;
     void (*done)(void *context);
     void *context;
 };
+
+static int compare_topics(const void *a, const void *b)
+{
+    return bytes_compare((*(struct awaited_deletion *const *)a)->topic,
+                         (*(struct awaited_deletion *const *)b)->topic);
+}
+
+static void find_folders(struct deletion_wait *w, struct awaited_deletion *deletions, int32_t count)
+{
+    const struct image *image = w->rq->core->image;
+    struct awaited_deletion **sorted = ARENA_ARRAY(w->rq->arena, struct awaited_deletion *, count);
+    int32_t len = 0;
+
+    for (int32_t i = 0; sorted != NULL && i < count; i++) {
+        sorted[len] = &deletions[i];
+        len += deletions[i].topic.at != NULL;
+    }
+    if (len == 0) {
+        return;
+    }
+    qsort(sorted, (size_t)len, sizeof(struct awaited_deletion *), compare_topics);
+    for (int32_t i = 0; i < image_record_count(image, RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *r = image_record_at(image, RECORDS_REMOTE_FOLDER, i);
+        const int32_t at =
+            remote_folder_awaits_store(image, r)
+                ? LOWER_BOUND(k, len, bytes_compare(sorted[k]->topic, r->topic_name) < 0)
+                : len;
+
+        if (at < len && bytes_equal(sorted[at]->topic, r->topic_name)) {
+            const struct pending_folder folder = {r->topic_id, sorted[at]};
+
+            (void)ARRAY_APPEND(w->rq->arena, w->folders.at, w->folders.len, w->folders.capacity,
+                               folder);
+        }
+    }
+}
 
 static void cancel(struct request *rq)
 {
@@ -26,32 +71,39 @@ static void cancel(struct request *rq)
 static void check(struct task *t)
 {
     struct deletion_wait *w = CONTAINER_OF(t, struct deletion_wait, task);
+    const struct image *image = t->core->image;
     struct request *rq = w->rq;
 
-    while (w->count > 0 &&
-           !remote_deletion_is_pending(t->core->image, w->topic_ids[w->count - 1])) {
-        w->count--;
+    while (w->folders.len > 0 &&
+           !remote_deletion_is_pending(image, w->folders.at[w->folders.len - 1].topic_id)) {
+        w->folders.len--;
     }
-    if (w->count == 0 || !task_retry(t, POLL_US, check)) {
-        task_deinit(t);
-        rq->sent = NULL;
-        rq->handler_state = NULL;
-        w->done(w->context);
-        request_release(rq);
-    }
-}
-
-void folder_deletion_wait(struct request *rq, const struct uuid *topic_ids, int32_t count,
-                          void (*done)(void *context), void *context)
-{
-    struct deletion_wait *w =
-        rq->arena->exhausted ? NULL : ARENA_NEW(rq->arena, struct deletion_wait);
-
-    if (w == NULL) {
+    if (w->folders.len > 0 && task_retry(t, POLL_US, check)) {
         return;
     }
-    *w = (struct deletion_wait){
-        .rq = rq, .topic_ids = topic_ids, .count = count, .done = done, .context = context};
+    for (int32_t i = 0; i < w->folders.len; i++) {
+        w->folders.at[i].deletion->is_pending |=
+            remote_deletion_is_pending(image, w->folders.at[i].topic_id);
+    }
+    task_deinit(t);
+    rq->sent = NULL;
+    rq->handler_state = NULL;
+    w->done(w->context);
+    request_release(rq);
+}
+
+void folder_deletion_wait(struct request *rq, struct awaited_deletion *deletions, int32_t count,
+                          void (*done)(void *context), void *context)
+{
+    struct deletion_wait *w = ARENA_NEW(rq->arena, struct deletion_wait);
+
+    if (w == NULL || rq->arena->exhausted) {
+        return;
+    }
+    *w = (struct deletion_wait){.rq = rq, .done = done, .context = context};
+    if (bytes_trim(config_text(rq->core->config, CONFIG_WEIR_REMOTE_URL)).len > 0) {
+        find_folders(w, deletions, count);
+    }
     task_init_in(&w->task, rq->core, rq->arena);
     task_set_timeout(&w->task, FOLDER_DELETION_WAIT_US);
     rq->handler_state = w;

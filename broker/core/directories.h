@@ -36,6 +36,8 @@ struct core_directories {
     struct map
         offline_logs; /* keys of the logs on offline directories, which are never created again */
     struct directory_moves *moves; /* broker/partition/directory_moves.h */
+    struct move_folders
+        *kept_folders; /* of moves whose replicas were offline at startup; core 0 only, or NULL */
     struct directory_move_stats {
         uint64_t pending;                        /* running or queued now */
         uint64_t finished, failed, copied_bytes; /* since startup */

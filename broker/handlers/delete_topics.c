@@ -11,7 +11,6 @@
 #include "broker/controller/names.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/queue_expiry.h"
-#include "broker/image/remote_folders.h"
 #include "broker/security/audit_change.h"
 #include "broker/security/quota.h"
 
@@ -22,8 +21,7 @@ struct deletion {
     struct request *rq;
     struct delete_topics_response *out;
     struct bytes expiry_stamp;
-    struct uuid *deleted_ids; /* has room for all topics of the request */
-    int32_t deleted_count;
+    struct awaited_deletion *awaited; /* by response */
 };
 
 static void refuse_delete_topics(struct delete_topics_response_topic *out, enum kafka_error error,
@@ -70,7 +68,6 @@ static void decide_delete_topics(struct metadata *m, struct metadata_change *cha
         } else if (!quota_admits_mutation(metadata_core(m), d->rq, topic->partition_count)) {
             refuse_delete_topics(out, KAFKA_THROTTLING_QUOTA_EXCEEDED, QUOTA_MUTATION_MESSAGE);
         } else {
-            d->deleted_ids[d->deleted_count++] = topic->id;
             queues += deleted_queues_remove_topic(m, topic);
         }
     }
@@ -82,11 +79,8 @@ static void report_pending(void *context)
     const struct deletion *d = context;
 
     for (int32_t i = 0; i < d->out->responses.len; i++) {
-        struct delete_topics_response_topic *out = &d->out->responses.at[i];
-
-        if (out->error_code == KAFKA_NONE &&
-            remote_deletion_is_pending(d->rq->core->image, out->topic_id)) {
-            refuse_delete_topics(out, KAFKA_REQUEST_TIMED_OUT,
+        if (d->awaited[i].is_pending) {
+            refuse_delete_topics(&d->out->responses.at[i], KAFKA_REQUEST_TIMED_OUT,
                                  BYTES("The topic is deleted, " FOLDER_DELETION_ADVICE));
         }
     }
@@ -102,9 +96,14 @@ static void deleted(struct metadata_change *change)
                                  BYTES("The change could not be written to the metadata log."));
         }
     }
-    if (change->err == OK) {
-        folder_deletion_wait(d->rq, d->deleted_ids, d->deleted_count, report_pending, d);
+    for (int32_t i = 0; i < d->out->responses.len; i++) {
+        const struct delete_topics_response_topic *out = &d->out->responses.at[i];
+        const bool is_gone =
+            out->error_code == KAFKA_NONE || out->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+
+        d->awaited[i] = (struct awaited_deletion){.topic = is_gone ? out->name : BYTES_NULL};
     }
+    folder_deletion_wait(d->rq, d->awaited, d->out->responses.len, report_pending, d);
     request_release(d->rq);
 }
 
@@ -215,7 +214,7 @@ void handle_delete_topics(struct request *rq, const struct delete_topics_request
         check_access(rq, &out->responses.at[i]);
     }
     refuse_doubles(d);
-    d->deleted_ids = ARENA_ARRAY(rq->arena, struct uuid, out->responses.len);
+    d->awaited = ARENA_ARRAY(rq->arena, struct awaited_deletion, out->responses.len);
     if (rq->arena->exhausted) {
         return;
     }

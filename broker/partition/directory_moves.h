@@ -41,6 +41,8 @@ bool directory_move_resume(struct core *c, const struct interrupted_move *move);
 
 /* Before the logs are opened: completes or undoes the moves that the last run left (directory_moves_recover.c). */
 enum err directory_moves_recover(struct core *c);
+void directory_moves_recover_image_changed(struct core *c, const struct image *old);
+void directory_moves_recover_release(struct core *c);
 void directory_moves_turn(struct core *c);
 bool directory_moves_turn_end(struct core *c);
 void directory_moves_image_changed(struct core *c, const struct image *old);

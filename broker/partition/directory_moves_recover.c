@@ -1,7 +1,8 @@
 /* broker/partition/directory_moves_recover.c: decides at startup what becomes of the folders of interrupted moves.
  *
  * A copy becomes the log only if its source says that it has left. Any other folder is removed only if the log has a live folder, or
- * if the node no longer has that replica. Otherwise everything stays, and the replica is offline.
+ * if the node no longer has that replica. Otherwise everything stays, and the replica is offline. Such a folder is removed
+ * when the replica is replaced or deleted.
  *
  * An unused folder loses its name before the node serves, because later trims do not reach it.
  */
@@ -111,6 +112,17 @@ static void resume(struct core *owner, struct interrupted_move *move, const stru
     }
 }
 
+static enum err keep(const struct core *c, const struct move_folder *f)
+{
+    struct move_folders **kept = &c->node->directories->cores[0].kept_folders;
+
+    *kept = *kept == NULL ? mem_zalloc(1, sizeof(**kept)) : *kept;
+    return *kept != NULL && ARRAY_APPEND(ARRAY_HEAP, (*kept)->all.at, (*kept)->all.len,
+                                         (*kept)->all.capacity, *f)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for the folders of interrupted moves");
+}
+
 static enum err settle(const struct core *c, const struct move_folder *f)
 {
     struct interrupted_move move;
@@ -122,6 +134,7 @@ static enum err settle(const struct core *c, const struct move_folder *f)
         move_folder_path(f, path);
         log_error("a replica is offline, because a disk of its interrupted move is missing or full",
                   "folder=%s", path);
+        TRY(keep(c, f));
         return directories_note_offline_log(owner, &f->key);
     }
     if (owner == NULL || f->kind != FOLDER_FUTURE || live == f->store ||
@@ -164,4 +177,34 @@ enum err directory_moves_recover(struct core *c)
 
     mem_free(found.all.at);
     return e;
+}
+
+static struct move_folders *kept_folders_of(const struct core *c)
+{
+    return c->node->directories == NULL ? NULL : c->node->directories->cores[c->index].kept_folders;
+}
+
+void directory_moves_recover_image_changed(struct core *c, const struct image *old)
+{
+    struct move_folders *kept = kept_folders_of(c);
+    struct interrupted_move move;
+
+    (void)old;
+    for (int32_t i = kept == NULL ? 0 : kept->all.len; i > 0; i--) {
+        if (owner_of(c, &kept->all.at[i - 1], &move) == NULL) {
+            move_folder_discard(&kept->all.at[i - 1]);
+            kept->all.at[i - 1] = kept->all.at[--kept->all.len];
+        }
+    }
+}
+
+void directory_moves_recover_release(struct core *c)
+{
+    struct move_folders *kept = kept_folders_of(c);
+
+    if (kept != NULL) {
+        mem_free(kept->all.at);
+        mem_free(kept);
+        c->node->directories->cores[c->index].kept_folders = NULL;
+    }
 }

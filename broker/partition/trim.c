@@ -165,12 +165,13 @@ static uint64_t wait_limit_us(struct partition *p, const struct trim *t)
     if (t->waits && observers_deletable_end(p, t->log_start) < t->log_start) {
         return t->timeout_us;
     }
-    if (!t->waits && !copies_have_start(p, t)) {
-        return COPY_WAIT_US;
-    }
-    return observers_remote(p) == NULL && !has_former_folder(p)
-               ? UINT64_MAX
-               : MIN(MAX(t->timeout_us, (uint64_t)CHECK_US), (uint64_t)REMOTE_WAIT_US);
+    const uint64_t limit_us =
+        observers_remote(p) == NULL && !has_former_folder(p)
+            ? UINT64_MAX
+            : MIN(MAX(t->timeout_us, (uint64_t)CHECK_US), (uint64_t)REMOTE_WAIT_US);
+
+    return t->waits || copies_have_start(p, t) ? limit_us
+                                               : MIN(limit_us, t->other_waits_us + COPY_WAIT_US);
 }
 
 /* No event tells that an unused copy or a former folder is gone, so this also polls. */
@@ -183,6 +184,7 @@ static void check_time(struct timer *timer)
     const bool is_done = !t->waits && is_durable(p, t);
 
     if (!is_done && waited_us < limit_us) {
+        t->other_waits_us = t->waits || copies_have_start(p, t) ? waited_us : t->other_waits_us;
         core_timer(p->core, timer, MIN(limit_us - waited_us, pause_us));
     } else {
         list_remove(&p->trims_waiting, &t->link);
@@ -210,6 +212,7 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
     if (t->waits || trim_locally(p, t)) {
         list_add_last(&p->trims_waiting, &t->link);
         t->started_us = p->core->now_us;
+        t->other_waits_us = 0;
         t->timer.fire = check_time;
         core_timer(p->core, &t->timer, FIRST_CHECK_US);
     }

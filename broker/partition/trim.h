@@ -28,9 +28,10 @@ struct trim {
     struct list_link link; /* in partition->trims_waiting */
     struct timer timer;
     uint64_t started_us;
-    bool waits;          /* an observer is not ready for the local start to move */
-    int64_t local_start; /* the requested offset, which must hold before the trim succeeds */
-    uint64_t mark;       /* for replica_start_holds() */
+    uint64_t other_waits_us; /* how long it had waited when it last did not wait for a move */
+    bool waits;              /* an observer is not ready for the local start to move */
+    int64_t local_start;     /* the requested offset, which must hold before the trim succeeds */
+    uint64_t mark;           /* for replica_start_holds() */
 };
 
 void trim_submit(struct request *rq, struct trim *t);

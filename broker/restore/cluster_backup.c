@@ -254,11 +254,13 @@ static void write_heartbeat(struct task *t)
         }
     }
     store_claim_sign(&b->claim, &h);
-    deletion_report_prepare(&b->deletions, t);
     b->written_us = c->now_us;
     b->is_folder_empty = false;
-    store_task_put(t, cluster_heartbeat_key(t->arena, cluster_own_name(c->image, t->arena)),
-                   cluster_file_write(t->arena, &cluster_heartbeat_message, &h), heartbeat_written);
+    const struct bytes file = cluster_file_write(t->arena, &cluster_heartbeat_message, &h);
+
+    deletion_report_prepare(&b->deletions, file);
+    store_task_put(t, cluster_heartbeat_key(t->arena, cluster_own_name(c->image, t->arena)), file,
+                   heartbeat_written);
 }
 
 /* Access is granted only when the heartbeat has been read back. */
@@ -269,15 +271,21 @@ static void heartbeat_written(struct task *t)
 
     if (t->err == OK && !is_granted && !registration_is_awaited(t->core)) {
         store_claim_check(&b->claim, true, end_heartbeat);
-    } else if (t->err != OK || !is_granted ||
-               !deletion_report_send(&b->deletions, t, deletions_reported)) {
+    } else if (t->err == OK && is_granted) {
+        deletion_report_send(&b->deletions, deletions_reported);
+    } else {
         end_heartbeat(t);
     }
 }
 
-static void deletions_reported(struct task *t)
+static void deletions_reported(struct task *report)
 {
-    t->err = OK; /* the heartbeat itself is written */
+    struct task *t = &report->core->cluster_backup->claim.store.task;
+
+    if (report->err != OK) {
+        store_task_fail(t, report->err, "%s", report->failure);
+    }
+    store_task_clear(report);
     end_heartbeat(t);
 }
 
@@ -521,7 +529,7 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
         (is_writer(c) && image_schemas(old) != image_schemas(c->image))) {
         b->read_us = b->written_us = 0;
         const int64_t ms =
-            must_write_deletions(c) ? deletion_report_delay_ms(&b->deletions, c) : SOON_MS;
+            must_write_deletions(c) ? deletion_report_delay_ms(&b->deletions) : SOON_MS;
 
         schedule(b, &b->heartbeat, old == NULL ? 0 : ms);
     }
@@ -552,6 +560,7 @@ enum err cluster_backup_open(struct core *c)
     b->heartbeat.timer.fire = check_heartbeat;
     b->snapshot.timer.fire = take_snapshot;
     store_task_init(&b->claim.store, c);
+    store_task_init(&b->deletions.store, c);
     store_task_init(&b->release.clusters.store, c);
     store_task_init(&b->collector.store, c);
     c->cluster_backup = b;
@@ -566,6 +575,7 @@ void cluster_backup_release(struct core *c)
     if (b != NULL) {
         timer_wheel_cancel(&c->timers, &b->heartbeat.timer);
         timer_wheel_cancel(&c->timers, &b->snapshot.timer);
+        store_task_clear(&b->deletions.store.task);
         store_task_clear(&b->claim.store.task);
         folder_release_deinit(&b->release);
         offsets_collector_deinit(&b->collector);

@@ -1,19 +1,29 @@
-/* broker/restore/deletion_report.c: one AlterRemoteFolders for all pending deletions.
+/* broker/restore/deletion_report.c: PUT the copy -> AlterRemoteFolders -> list the cluster's folder -> delete the older copies.
  *
  * A report that fails is not retried. Its deletions stay pending, so the next heartbeat reports them again.
  */
 #include "broker/restore/deletion_report.h"
 
 #include "broker/image/remote_folders.h"
+#include "broker/tiering/cluster_files.h"
 #include "schema/apis.h"
 
 enum { WRITE_INTERVAL_MS = 500 }; /* some stores limit how often one key may be written */
 
-void deletion_report_prepare(struct deletion_report *r, struct task *t)
+static struct deletion_report *report_of(struct task *t)
 {
+    return CONTAINER_OF(t, struct deletion_report, store.task);
+}
+
+void deletion_report_prepare(struct deletion_report *r, struct bytes heartbeat)
+{
+    struct task *t = &r->store.task;
     const struct image *image = t->core->image;
 
+    store_task_clear(t);
     r->prepared_us = t->core->now_us;
+    r->version = image_version(image);
+    r->heartbeat = heartbeat;
     r->request.deletions = alter_remote_folders_request_deletions_new(
         t->arena, remote_folders_summarize(image).pending_count);
     for (int32_t i = 0, count = 0; count < r->request.deletions.len; i++) {
@@ -27,34 +37,72 @@ void deletion_report_prepare(struct deletion_report *r, struct task *t)
     }
 }
 
-bool deletion_report_send(struct deletion_report *r, struct task *t, task_step *next)
+static task_step copy_written, reported, listed;
+
+void deletion_report_send(struct deletion_report *r, task_step *done)
 {
+    struct task *t = &r->store.task;
+
+    r->done = done;
     if (r->request.deletions.len <= 0) {
-        return false;
+        done(t);
+        return;
+    }
+    store_task_put(t,
+                   cluster_backup_key(t->arena, cluster_own_name(t->core->image, t->arena),
+                                      BACKUP_DELETIONS, r->version),
+                   r->heartbeat, copy_written);
+}
+
+static void copy_written(struct task *t)
+{
+    struct deletion_report *r = report_of(t);
+
+    if (t->err != OK) {
+        r->done(t);
+        return;
     }
     task_call(t,
               (struct task_call){.to = task_controller(),
                                  .api = API_ALTER_REMOTE_FOLDERS,
                                  .in = &r->request,
                                  .out = &r->response},
-              next);
-    return true;
+              reported);
 }
 
-int64_t deletion_report_delay_ms(const struct deletion_report *r, const struct core *c)
+static void reported(struct task *t)
 {
-    return MAX(WRITE_INTERVAL_MS - (int64_t)((c->now_us - r->prepared_us) / US_PER_MS), 0);
+    t->err = OK;
+    store_task_list(t, cluster_folder(t->arena, cluster_own_name(t->core->image, t->arena)),
+                    listed);
 }
 
-bool heartbeat_has_later_deletion(const struct cluster_heartbeat *h, const struct image *image)
+static void listed(struct task *t)
 {
-    for (int32_t i = 0; h->metadata_offset > image_version(image) && i < h->folders.len; i++) {
-        const struct cluster_heartbeat_folder *listed = &h->folders.at[i];
-        const struct remote_folder_record *own = remote_folder_of(image, listed->topic_id);
+    struct deletion_report *r = report_of(t);
+    struct bytes *keys = ARENA_ARRAY(t->arena, struct bytes, OBJECT_DELETE_KEYS_MAX);
+    uint32_t count = 0;
 
-        if (listed->deleted && own != NULL && own->folder_id == listed->folder_id) {
-            return true;
+    for (uint32_t i = 0;
+         t->err == OK && keys != NULL && i < r->store.entry_count && count < OBJECT_DELETE_KEYS_MAX;
+         i++) {
+        const struct bytes key = r->store.entries[i].key;
+        const int64_t version = cluster_backup_time(key, BACKUP_DELETIONS);
+
+        if (version >= 0 && version < r->version && object_key_is_valid(key)) {
+            keys[count++] = key;
         }
     }
-    return false;
+    if (count > 0) {
+        store_task_delete(t, keys, count, r->done);
+    } else {
+        r->done(t);
+    }
+}
+
+int64_t deletion_report_delay_ms(const struct deletion_report *r)
+{
+    return MAX(WRITE_INTERVAL_MS -
+                   (int64_t)((r->store.task.core->now_us - r->prepared_us) / US_PER_MS),
+               0);
 }

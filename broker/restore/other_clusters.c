@@ -1,6 +1,7 @@
 /* broker/restore/other_clusters.c: reads one heartbeat after the other.
  *
  * A heartbeat that seems corrupt is read a second time, because its cluster would otherwise count as gone.
+ * A heartbeat that was written late takes its folders from a newer copy (deletion_report.h).
  */
 #include "broker/restore/other_clusters.h"
 
@@ -17,7 +18,7 @@ static struct other_clusters *clusters_of(struct task *t)
     return CONTAINER_OF(t, struct other_clusters, store.task);
 }
 
-static task_step listed, heartbeat_read;
+static task_step listed, heartbeat_read, list_copies;
 static void read_next(struct other_clusters *o);
 
 void other_clusters_read(struct other_clusters *o, task_step *done)
@@ -71,8 +72,9 @@ static void read_next(struct other_clusters *o)
             return;
         }
     }
+    o->cluster_at = 0;
     if (o->at != NULL) {
-        store_task_scan(t, BYTES(BACKUPS_FOLDER), BYTES(""), note_backup, o->done);
+        store_task_scan(t, BYTES(BACKUPS_FOLDER), BYTES(""), note_backup, list_copies);
     } else {
         o->done(t);
     }
@@ -97,6 +99,59 @@ static void heartbeat_read(struct task *t)
     }
     t->err = OK;
     read_next(o);
+}
+
+static task_step read_copy, copy_read;
+
+static void list_copies(struct task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+
+    if (t->err != OK || o->cluster_at == o->count) {
+        o->done(t);
+        return;
+    }
+    o->entry_at = 0;
+    store_task_list(t, cluster_folder(t->arena, o->at[o->cluster_at].name), read_copy);
+}
+
+static void read_copy(struct task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+    const struct other_cluster *c = &o->at[o->cluster_at];
+
+    while (t->err == OK && c->has_heartbeat && o->entry_at < o->store.entry_count) {
+        const struct object_entry entry = o->store.entries[o->entry_at++];
+
+        if (cluster_backup_time(entry.key, BACKUP_DELETIONS) > c->heartbeat.metadata_offset) {
+            store_task_get_listed(t, entry, copy_read);
+            return;
+        }
+    }
+    o->cluster_at++;
+    list_copies(t);
+}
+
+/* A cluster that has taken the heartbeat over may have older metadata on purpose, and use the folders again. */
+static bool is_taken_over(const struct cluster_heartbeat *h, const struct cluster_heartbeat *copy)
+{
+    return h->reclaim_term != copy->reclaim_term ? h->reclaim_term > copy->reclaim_term
+                                                 : h->takeovers > copy->takeovers;
+}
+
+static void copy_read(struct task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+    struct cluster_heartbeat *h = &o->at[o->cluster_at].heartbeat, copy;
+
+    if (t->err == OK &&
+        cluster_file_read(arena_copy(t->arena, o->store.content), t->arena,
+                          &cluster_heartbeat_message, &copy) == OK &&
+        !is_taken_over(h, &copy)) {
+        h->folders = copy.folders; /* the copies are listed from old to new */
+    }
+    t->err = t->err == ERR_NOT_FOUND ? OK : t->err;
+    read_copy(t);
 }
 
 int64_t other_cluster_alive_ms(const struct other_cluster *cluster, int64_t now_ms)

@@ -25,6 +25,7 @@ struct other_clusters {
     ARRAY_OF(struct bytes) backups; /* their names */
     task_step *done;
     uint32_t entry_at;
+    int32_t cluster_at;
     bool is_second_read;
     uint64_t watched_us;
 };

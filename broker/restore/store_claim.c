@@ -16,7 +16,6 @@
 #include "broker/image/remote_folders.h"
 #include "broker/image/schema_ids.h"
 #include "broker/restore/claim_watch.h"
-#include "broker/restore/deletion_report.h"
 #include "broker/restore/directory_location.h"
 #include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
@@ -457,8 +456,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     bool is_witness = h->writer_id != c->node->broker_id || !has_other_broker(c);
     bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
 
-    claim->holds = claim->is_current = true;
-    claim->may_write = !heartbeat_has_later_deletion(h, c->image);
+    claim->holds = claim->may_write = claim->is_current = true;
     claim->reclaim_term = h->reclaim_term;
     claim->takeovers = h->takeovers;
     claim->evidence = EVIDENCE_HAD_ACCESS;

@@ -9,7 +9,7 @@
 
 enum { MAGIC = 0x57434c55, HEADER_BYTES = 8, CRC_BYTES = 4, TIME_DIGITS = 20 };
 
-static const char *const prefixes[BACKUP_SERIES_COUNT] = {"/metadata-", "/offsets-"};
+static const char *const prefixes[BACKUP_SERIES_COUNT] = {"/metadata-", "/offsets-", "/deletions-"};
 
 int64_t cluster_owner_id(const struct image *image, struct arena *arena)
 {

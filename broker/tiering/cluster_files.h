@@ -1,6 +1,7 @@
 /* broker/tiering/cluster_files.h: the objects in which a cluster describes itself. Their messages are in remote_snapshots.json.
  *
  *     clusters/NAME/heartbeat        ClusterHeartbeat, overwritten at intervals
+ *     clusters/NAME/deletions-N      a copy of a heartbeat that had new deleted folders; N is its metadata offset, in place of a time
  *     clusters/NAME/metadata-TIME    MetadataBackup
  *     clusters/NAME/offsets-TIME     OffsetsBackup
  *
@@ -13,7 +14,7 @@
 #include "broker/tiering/cluster_name.h"
 #include "schema/remote_snapshots.h"
 
-enum backup_series { BACKUP_METADATA, BACKUP_OFFSETS, BACKUP_SERIES_COUNT };
+enum backup_series { BACKUP_METADATA, BACKUP_OFFSETS, BACKUP_DELETIONS, BACKUP_SERIES_COUNT };
 
 /* Returns the id that this cluster writes into owner files. The id never changes, so a late write is harmless. __remote_log_state
  * must exist. The result is invalid if the arena is exhausted. */

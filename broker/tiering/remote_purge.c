@@ -30,6 +30,7 @@
 #define NO_CONTROLLER "the controller does not respond"
 
 enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ACCESS_US = 500 * 1000 };
+enum { PENDING_US = 4 * 1000 * 1000 }; /* a longer wait is reported, before its request times out */
 
 struct folder {
     struct list_link link; /* in the order of the records */
@@ -52,6 +53,7 @@ struct remote_purge {
     struct remote_job *job;
     struct folder *current; /* the folder of the running job */
     uint64_t begun_us;
+    uint64_t pending_us; /* since when some deletion has awaited the store; 0: none does */
     char failure[TIERING_FAILURE_BYTES];
 };
 
@@ -399,6 +401,11 @@ enum err remote_purge_follow(struct core *c)
         purge->core = c;
         purge->timer.fire = step;
     }
+    if (remote_folders_summarize(c->image).pending_count == 0) {
+        purge->pending_us = 0;
+    } else if (purge->pending_us == 0) {
+        purge->pending_us = MAX(c->now_us, 1u);
+    }
     wake(purge, 0);
     return merge(purge);
 }
@@ -437,9 +444,12 @@ const char *tiering_purge_failure(const struct core *c)
 {
     const struct remote_purge *purge = c->tiering->purge;
 
-    return purge == NULL || list_empty(&purge->folders) || purge->failure[0] == '\0'
-               ? NULL
-               : purge->failure;
+    if (purge != NULL && !list_empty(&purge->folders) && purge->failure[0] != '\0') {
+        return purge->failure;
+    }
+    return purge != NULL && purge->pending_us != 0 && c->now_us - purge->pending_us >= PENDING_US
+               ? "the object store does not know of the deletion yet, so a restore could undo it"
+               : NULL;
 }
 
 void remote_purge_free(struct core *c)

@@ -246,6 +246,7 @@ enum err move_folder_rename(const struct move_folder *f, enum move_folder_kind t
 struct discard_job {
     struct store_job job;
     struct move_folder folder;
+    bool has_kept_name;
 };
 
 enum err move_folder_retire(struct move_folder *f)
@@ -269,10 +270,11 @@ enum err move_folder_remove(const struct move_folder *f)
 
 static void discard_work(struct store_job *j)
 {
-    struct move_folder f = CONTAINER_OF(j, struct discard_job, job)->folder;
+    struct discard_job *x = CONTAINER_OF(j, struct discard_job, job);
+    struct move_folder f = x->folder;
 
     /* A folder that has lost files should not keep its name, but a full disk may refuse the rename. */
-    (void)move_folder_retire(&f);
+    x->has_kept_name = move_folder_retire(&f) != OK;
     j->err = move_folder_remove(&f);
 }
 
@@ -283,8 +285,17 @@ static void discard_drop(struct store_job *j)
 
 static void discard_done(struct store *s, struct store_job *j)
 {
-    (void)s;
-    if (j->err != OK) {
+    const struct discard_job *x = CONTAINER_OF(j, struct discard_job, job);
+    char path[ENV_PATH_BYTES];
+
+    if (j->err != OK && x->has_kept_name) {
+        s->has_stuck_copy = true;
+        move_folder_path(&x->folder, path);
+        log_error(
+            "cannot rename or remove an unused copy of a replica; repair the disk, and remove the "
+            "folder",
+            "folder=%s cause=\"%s\"", path, j->why);
+    } else if (j->err != OK) {
         log_warn("cannot remove an unused copy of a replica; will retry at the next startup",
                  "cause=\"%s\"", j->why);
     }

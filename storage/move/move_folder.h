@@ -58,7 +58,8 @@ enum err move_folder_remove(const struct move_folder *f);
 
 /* False if the store is offline or closed. */
 bool move_folder_is_reachable(const struct move_folder *f);
-/* Removes the folder in the background. A folder that cannot be removed stays until the next startup. */
+/* Removes the folder in the background. A folder that cannot be removed stays until the next startup. If it cannot be
+ * renamed either, the store gives up, because the folder would keep records that are trimmed later. */
 void move_folder_discard(const struct move_folder *f);
 /* Returns the folder, as it was given, if this is a job of move_folder_discard(). Otherwise returns NULL. */
 const struct move_folder *move_folder_discarded_by(const struct store_job *j);

@@ -544,7 +544,7 @@ bool store_has_unused_copy(const struct store *s, const struct plog *l)
             return true;
         }
     }
-    return false;
+    return s->has_stuck_copy && s->flush_err != ERR_IO;
 }
 
 void plog_move_close(struct plog_move *m)

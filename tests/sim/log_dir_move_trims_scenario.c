@@ -150,6 +150,17 @@ static void delay(struct sim_disk *disk, enum sim_disk_op op, const char *path_p
                            .op = op, .path_part = path_part, .nth = 1, .slow_us = SECOND_US / 2});
 }
 
+/* A simulated job takes effect at once, so only a slow failure keeps the folder's name for a while. */
+static void refuse_rename(struct sim_disk *disk, const char *path_part, bool for_ever)
+{
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_RENAME,
+                                                      .path_part = path_part,
+                                                      .nth = 1,
+                                                      .for_ever = for_ever,
+                                                      .err = ERR_NOSPACE,
+                                                      .slow_us = SECOND_US / 4});
+}
+
 SCENARIO(log_dir_moves_hold_a_trim_until_a_cancelled_copy_is_gone, SIM_FEW_SEEDS)
 {
     struct moving m;
@@ -159,14 +170,9 @@ SCENARIO(log_dir_moves_hold_a_trim_until_a_cancelled_copy_is_gone, SIM_FEW_SEEDS
         delay(m.disks[0][0], SIM_DISK_WRITE, "-future/");
         script_sleep(m.client, SECOND_US / 4);
     } else if (run->seed % 3 == 1) {
-        delay(m.disks[0][0], SIM_DISK_RENAME, "-future");
+        refuse_rename(m.disks[0][0], "-future", false);
     } else { /* a full disk keeps the name until the files are removed */
-        sim_disk_fault_add(m.disks[0][0], &(struct sim_disk_fault){.op = SIM_DISK_RENAME,
-                                                                   .path_part = "-future",
-                                                                   .nth = 1,
-                                                                   .for_ever = true,
-                                                                   .err = ERR_NOSPACE});
-        delay(m.disks[0][0], SIM_DISK_UNLINK, "-future/");
+        refuse_rename(m.disks[0][0], "-future", true);
     }
     (void)script_try_move(m.client, 0, &sole, "/b");
     trim_and_check(&m, 5);
@@ -183,11 +189,7 @@ SCENARIO(log_dir_moves_hold_a_trim_until_the_source_is_gone, SIM_FEW_SEEDS)
     struct moving m;
 
     begin_slow_move(&m, run);
-    sim_disk_fault_add(m.disks[0][1], &(struct sim_disk_fault){.op = SIM_DISK_RENAME,
-                                                               .path_part = "/" SOLE "/",
-                                                               .nth = 1,
-                                                               .for_ever = true,
-                                                               .slow_us = SECOND_US / 2});
+    refuse_rename(m.disks[0][1], "-left", false);
     SCENARIO_CHECK(sim_run_until(run->sim, has_arrived, &m.stage, PATIENCE_US),
                    "the move does not end");
     trim_and_check(&m, 5);
@@ -204,11 +206,7 @@ SCENARIO(log_dir_moves_continue_without_the_old_copy_after_a_restart, SIM_FEW_SE
     node_stop_begin(m.stage.brokers[0].node);
     cluster_stage_stop_end(&m.stage, 0);
     (void)sim_node_restart(m.stage.brokers[0].machine);
-    sim_disk_fault_add(target, &(struct sim_disk_fault){.op = SIM_DISK_UNLINK,
-                                                        .path_part = "/" SOLE "/",
-                                                        .nth = 1,
-                                                        .for_ever = true,
-                                                        .slow_us = SECOND_US / 5});
+    delay(m.disks[0][1], SIM_DISK_SYNC_DIR, "/" SOLE); /* the move prepares its source first */
     if (run->seed % 2 == 1) {
         sim_disk_fault_add(target, &(struct sim_disk_fault){.op = SIM_DISK_RENAME,
                                                             .path_part = "-future",
@@ -218,9 +216,48 @@ SCENARIO(log_dir_moves_continue_without_the_old_copy_after_a_restart, SIM_FEW_SE
     SCENARIO_CHECK(cluster_stage_up(&m.stage, 0), "no startup");
     (void)script_try_move(m.client, 0, &sole, "/nowhere"); /* ends the old connection */
     trim_and_check(&m, 5);
-    sim_disk_faults_clear(target);
     wait_for_moves(&m);
     SCENARIO_CHECK(has_arrived(&m.stage), "the move does not continue: %s",
                    directory_move_status(replica(&m)).error);
+    script_client_end(m.client);
+}
+
+SCENARIO(log_dir_moves_give_up_a_disk_that_keeps_a_cancelled_copy, SIM_FEW_SEEDS)
+{
+    struct moving m;
+
+    begin_slow_move(&m, run);
+    refuse_rename(m.disks[0][0], "-future", true);
+    sim_disk_fault_add(m.disks[0][0], &(struct sim_disk_fault){.op = SIM_DISK_UNLINK,
+                                                               .path_part = "-future/",
+                                                               .nth = 1,
+                                                               .for_ever = true,
+                                                               .err = ERR_IO});
+    (void)script_try_move(m.client, 0, &sole, "/b");
+    for (int i = 0; script_try_trim(m.client, 0, SOLE, 5) != KAFKA_NONE; i++) {
+        SCENARIO_CHECK(i < 10, "the trim never succeeds");
+    }
+    SCENARIO_CHECK(directory_status(m.stage.brokers[0].node, 1).is_offline,
+                   "an online disk has trimmed records");
+    script_client_end(m.client);
+}
+
+SCENARIO(log_dir_moves_remove_the_copy_of_a_lost_source_with_its_replica, SIM_FEW_SEEDS)
+{
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    struct moving m;
+
+    begin_slow_move(&m, run);
+    node_stop_begin(m.stage.brokers[0].node);
+    cluster_stage_stop_end(&m.stage, 0);
+    restart(&m, 1);
+    script_create(m.client, &(struct script_topic){"other", 1, {0}, 1, {NULL}});
+    script_sleep(m.client, SECOND_US);
+    SCENARIO_CHECK(sim_disk_count_files(m.disks[0][0], "-future/") > 0, "the only copy is removed");
+    SCENARIO_CHECK(command_run(&how, "topic delete " SOLE " --yes -b 10.0.0.1").status == 0,
+                   "the deletion fails");
+    script_sleep(m.client, SECOND_US);
+    SCENARIO_CHECK(sim_disk_count_files(m.disks[0][0], "/" SOLE "/") == 0,
+                   "the copy outlasts its topic");
     script_client_end(m.client);
 }

@@ -180,16 +180,8 @@ static bool has_formed(const struct stage *s)
     return true;
 }
 
-static void lose_every_disk(struct stage *s)
+static void replace_cluster(struct stage *s)
 {
-    for (int32_t i = 0; i < PARTITIONS; i++) {
-        WAIT(s, tiered_write(&s->model, i, 1) && tiered_status(&s->model, i).is_loaded);
-        struct tiering_status status = tiered_status(&s->model, i);
-
-        /* A trim beyond the uploaded records moves the end before a manifest says so. */
-        s->uploaded[i] = status.end > status.start ? status.end : 0;
-        s->epochs[i] = tiered_leader(&s->model, i)->replica.role.epoch;
-    }
     for (int i = 0; i < BROKERS; i++) {
         sim_node_power_off(s->cluster.brokers[i].machine);
         cluster_stage_down(&s->cluster, i);
@@ -203,6 +195,19 @@ static void lose_every_disk(struct stage *s)
         (void)cluster_stage_up(&s->cluster, i);
     }
     WAIT(s, has_formed(s));
+}
+
+static void lose_every_disk(struct stage *s)
+{
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        WAIT(s, tiered_write(&s->model, i, 1) && tiered_status(&s->model, i).is_loaded);
+        struct tiering_status status = tiered_status(&s->model, i);
+
+        /* A trim beyond the uploaded records moves the end before a manifest says so. */
+        s->uploaded[i] = status.end > status.start ? status.end : 0;
+        s->epochs[i] = tiered_leader(&s->model, i)->replica.role.epoch;
+    }
+    replace_cluster(s);
 }
 
 static bool is_listed_as(struct stage *s, const char *state)
@@ -336,6 +341,41 @@ SCENARIO(restore_snapshots_follow_the_metadata_and_go_with_the_last_topic, SIM_F
     SCENARIO_CHECK(metadata_snapshot_count(s) > before, "a changed setting waits for the interval");
     WAIT(s, tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_NONE);
     WAIT(s, bucket_object_count(s->model.bucket) == 0);
+    end(s);
+}
+
+/* The cluster is lost before it has emptied the folder. An earlier heartbeat then arrives late, or is that of an older copy which has
+ * taken over. */
+SCENARIO(restore_knows_a_deletion_that_the_heartbeat_lacks, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin(run);
+    struct bucket *bucket = s->model.bucket;
+    struct bytes newest = BYTES_NULL;
+
+    WAIT(s, tiered_write(&s->model, 0, 1));
+    WAIT(s, tiered_status(&s->model, 0).end > 0 && find_offsets(s, &newest) > 0);
+    const uint32_t count = bucket_object_count(bucket);
+    struct bytes *saved = ARENA_ARRAY(run->arena, struct bytes, 2 * count);
+    struct cluster_heartbeat h;
+
+    for (size_t i = 0; i < count; i++) {
+        saved[2 * i] = arena_copy(run->arena, bucket_key_at(bucket, (uint32_t)i));
+        saved[2 * i + 1] = arena_copy(run->arena, bucket_read(bucket, saved[2 * i]));
+        if (bytes_ends_with(saved[2 * i], BYTES("/heartbeat"))) {
+            ASSERT(cluster_file_read(saved[2 * i + 1], run->arena, &cluster_heartbeat_message,
+                                     &h) == OK);
+            h.takeovers += (int32_t)(run->seed % 2);
+            saved[2 * i + 1] = cluster_file_write(run->arena, &cluster_heartbeat_message, &h);
+        }
+    }
+    s->model.awaits_trims = true;
+    SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_NONE, "the deletion fails");
+    replace_cluster(s);
+    run_for(s, 30 * (uint64_t)SECOND_US);
+    for (size_t i = 0; i < count; i++) {
+        bucket_write(bucket, saved[2 * i], saved[2 * i + 1]);
+    }
+    WAIT(s, is_listed_as(s, run->seed % 2 == 0 ? "deleted" : "restorable"));
     end(s);
 }
 

@@ -382,14 +382,14 @@ struct remote_folder_record tiered_copy_folder(const struct tiered_model *m, con
     return (struct remote_folder_record){0};
 }
 
-bool tiered_heartbeat_has_deleted(const struct tiered_model *m,
-                                  const struct remote_folder_record *folder)
+static bool is_marked_as_deleted(const struct tiered_model *m,
+                                 const struct remote_folder_record *folder)
 {
     for (uint32_t i = 0; i < bucket_object_count(m->bucket); i++) {
         const struct bytes key = bucket_key_at(m->bucket, i);
         struct cluster_heartbeat h;
 
-        if (memmem(key.at, key.len, "/heartbeat", strlen("/heartbeat")) == NULL ||
+        if (cluster_backup_time(key, BACKUP_DELETIONS) < 0 ||
             cluster_file_read(bucket_read(m->bucket, key), script_client_arena(m->client),
                               &cluster_heartbeat_message, &h) != OK) {
             continue;
@@ -409,5 +409,5 @@ bool tiered_is_restorable(const struct tiered_model *m, const struct remote_fold
     const bool has_records = r.list.count > 0;
 
     remote_list_deinit(&r.list);
-    return has_records && !tiered_heartbeat_has_deleted(m, folder);
+    return has_records && !is_marked_as_deleted(m, folder);
 }

@@ -63,9 +63,7 @@ const char *tiered_pending(const struct tiered_model *m);
 bool tiered_bucket_has(const struct tiered_model *m, int32_t partition, int64_t offset);
 /* The folder of any tiered topic, without its arrays; zeroed if no running broker knows one. `name` must outlive the result. */
 struct remote_folder_record tiered_copy_folder(const struct tiered_model *m, const char *name);
-bool tiered_heartbeat_has_deleted(const struct tiered_model *m,
-                                  const struct remote_folder_record *folder);
-/* True if a manifest of partition 0 in the folder has records, and no heartbeat says that it is deleted. */
+/* True if a manifest of partition 0 in the folder has records, and no copy of a heartbeat says that it is deleted. */
 bool tiered_is_restorable(const struct tiered_model *m, const struct remote_folder_record *folder);
 
 /* The serving replica, or NULL. */

@@ -13,17 +13,16 @@ static void choose_heartbeats(struct cluster_stage *s, int broker)
                             s->run->seed % 2 == 0 ? "20000" : "0");
 }
 
-static void use_heartbeats(struct cluster_stage *s, int broker)
+static void remove_store(struct cluster_stage *s, int broker)
 {
-    cluster_stage_configure(s, broker, "weir.remote.heartbeat.interval.ms", "1000");
+    cluster_stage_configure(s, broker, "weir.remote.url", "");
 }
 
-static struct stage *begin_archived(struct scenario_run *run,
-                                    void (*starting)(struct cluster_stage *s, int broker),
-                                    struct remote_folder_record *folder)
+static struct stage *begin_archived(struct scenario_run *run, struct remote_folder_record *folder)
 {
-    struct stage *s = begin_with(
-        run, 3, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, 3, {TIERED_FOR_EVER}}, starting);
+    struct stage *s =
+        begin_with(run, 3, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, 3, {TIERED_FOR_EVER}},
+                   choose_heartbeats);
 
     s->model.awaits_trims = true;
     archive(s, 4);
@@ -35,7 +34,7 @@ static struct stage *begin_archived(struct scenario_run *run,
 SCENARIO(tiering_trim_waits_for_the_folder_of_disabled_tiering, SIM_FEW_SEEDS)
 {
     struct remote_folder_record folder;
-    struct stage *s = begin_archived(run, choose_heartbeats, &folder);
+    struct stage *s = begin_archived(run, &folder);
 
     set_down(s, true);
     for (int i = 0; i < 2; i++) {
@@ -64,7 +63,7 @@ SCENARIO(tiering_deletion_is_acknowledged_when_the_store_knows_it, SIM_FEW_SEEDS
 {
     const bool is_down = run->seed % 8 > 3, disables = run->seed % 4 > 1;
     struct remote_folder_record folder;
-    struct stage *s = begin_archived(run, choose_heartbeats, &folder);
+    struct stage *s = begin_archived(run, &folder);
 
     set_down(s, is_down);
     const uint64_t started_us = sim_now(s->sim);
@@ -75,32 +74,31 @@ SCENARIO(tiering_deletion_is_acknowledged_when_the_store_knows_it, SIM_FEW_SEEDS
     SCENARIO_CHECK(tiered_is_restorable(&s->model, &folder) == is_down,
                    "the response does not match the bucket");
     SCENARIO_CHECK(is_down || sim_now(s->sim) - started_us < SECOND_US, "the response is slow");
+    if (is_down && !disables) {
+        SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_REQUEST_TIMED_OUT,
+                       "a repeat hides the pending deletion");
+    }
+    SCENARIO_CHECK((tiering_purge_failure(node_core(s->cluster.brokers[2].node, 0)) != NULL) ==
+                       is_down,
+                   "health is wrong");
     set_down(s, false);
     WAIT(s, folder_count(s) == 0);
     end(s);
 }
 
-/* The former writer of the heartbeat reaches the store, but not the other brokers. */
-SCENARIO(tiering_deposed_writer_keeps_a_deletion_in_the_heartbeat, SIM_FEW_SEEDS)
+SCENARIO(tiering_deletion_does_not_wait_without_a_store, SIM_FEW_SEEDS)
 {
     struct remote_folder_record folder;
-    struct stage *s = begin_archived(run, use_heartbeats, &folder);
-    const int writer = script_leader(s->model.client, "__remote_log_state", 0);
+    struct stage *s = begin_archived(run, &folder);
 
-    for (int i = 1; i < 3; i++) {
-        sim_net_cut_both(s->cluster.brokers[writer].machine,
-                         s->cluster.brokers[(writer + i) % 3].machine);
-    }
-    run_for(s, 15 * SECOND_US);
-    s->model.awaits_trims = false;
-    WAIT(s, tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-    WAIT(s, tiered_heartbeat_has_deleted(&s->model, &folder));
-    run_for(s, SECOND_US); /* for a write that was under way */
-    for (int i = 0; i < 50; i++) {
-        SCENARIO_CHECK(tiered_heartbeat_has_deleted(&s->model, &folder),
-                       "the deletion is withdrawn");
-        run_for(s, 100 * MS_US);
-    }
-    sim_net_heal_all(s->sim);
+    s->cluster.bucket = NULL;
+    s->cluster.starting = remove_store;
+    cluster_stage_blackout(&s->cluster);
+    WAIT(s, tiered_alter(&s->model, TIERED_TOPIC, DISABLE) != KAFKA_NOT_CONTROLLER);
+    alter(s, DISABLE);
+    WAIT(s, tiered_write(&s->model, 0, 1));
+    SCENARIO_CHECK(tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_NONE, "the trim waits");
+    SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_NONE, "the deletion waits");
+    s->cluster.bucket = s->model.bucket;
     end(s);
 }

@@ -144,12 +144,14 @@ static inline void alter(struct stage *s, const char *const *settings)
     SCENARIO_CHECK(e == KAFKA_NONE, "cannot set %s: error %d", settings[0], e);
 }
 
+/* While the store is down, the deletion takes effect without an acknowledgement. */
 static inline void delete_topic(struct stage *s)
 {
     enum kafka_error e;
 
     WAIT(s, (e = tiered_delete(&s->model, TIERED_TOPIC)) == KAFKA_NONE ||
-                e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+                e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+                uuid_is_zero(script_topic_id(s->model.client, TIERED_TOPIC)));
 }
 
 static inline void set_down(struct stage *s, bool is_down)

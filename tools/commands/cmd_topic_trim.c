@@ -249,12 +249,25 @@ static bool is_leader_done(const struct trimming *t, int32_t at)
     return false;
 }
 
+static void note_unconfirmed(const struct trimming *t)
+{
+    cli_note(t->cli,
+             "an unconfirmed trim may be in effect, but a failover or a restore could undo "
+             "it\n  follow any advice of 'weir cluster health' about the object store or a "
+             "disk, and repeat the trim");
+}
+
 /* Sends one request to each leader, and counts the trims to repeat. That of a hidden end is not one, because it would delete new records. */
 static int send_round(struct trimming *t, int32_t *left)
 {
     for (int32_t i = 0; i < t->count; i++) {
         if (!t->cuts[i].is_done && !is_leader_done(t, i)) {
-            CLI_TRY(cli_check(t->cli, send_delete_records(t, t->cuts[i].leader), "trim"));
+            const int exit = cli_check(t->cli, send_delete_records(t, t->cuts[i].leader), "trim");
+
+            if (exit != CLI_OK) {
+                note_unconfirmed(t);
+                return exit;
+            }
         }
     }
     *left = 0;
@@ -329,10 +342,7 @@ static int print(struct trimming *t, bool done)
         }
     }
     if (is_unconfirmed) {
-        cli_note(t->cli,
-                 "an unconfirmed trim may be in effect, but a failover or a restore could undo "
-                 "it\n  follow any advice of 'weir cluster health' about the object store or a "
-                 "disk, and repeat the trim");
+        note_unconfirmed(t);
     }
     return cli_table_end_partly(table, t->count - failed, failed, exit);
 }

@@ -3,7 +3,7 @@
  * CHECKED  The promises of tests/sim/tiered_model.h. The topics of transactions and links may become tiered too, and their own models
  *          must not notice. No restart or election is taken for a copy, or for a second history.
  *          With `tiering_ends`, another topic is deleted, or stops being tiered and is then trimmed. Once such a step is acknowledged,
- *          the bucket cannot restore its records. A faulty store is excepted, because its late writes wait for the next sweep.
+ *          the bucket cannot restore its records.
  */
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/ledger.h"
@@ -130,7 +130,7 @@ static void act(struct world *w, void *state)
     tiered_act(&t->model);
     spread(w, t);
     if (t->ending_folder.generation != 0 && take_ending_step(w, t)) {
-        SCENARIO_CHECK(t->has_faults || !tiered_is_restorable(&t->model, &t->ending_folder),
+        SCENARIO_CHECK(!tiered_is_restorable(&t->model, &t->ending_folder),
                        "a restore would bring deleted records back");
     }
 }
