@@ -386,7 +386,9 @@ static void visited(struct core_collect *t)
         watch_reads(w, p, timeout_ms);
         watch_space(w, p);
         if (p->now.has_given_up) {
-            take_offline(w, i, "its journal cannot be written");
+            take_offline(
+                w, i,
+                "its journal cannot be written, or an unused copy of a replica cannot be removed");
         } else if (!p->is_running) {
             start_probe(w, p);
         } else if ((w->round - p->started - 1) * ROUND_MS >= timeout_ms) {

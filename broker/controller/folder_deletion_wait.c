@@ -8,11 +8,14 @@
 #include "base/sort.h"
 #include "broker/calls/task.h"
 #include "broker/config/config.h"
+#include "broker/image/internal_topics.h"
 #include "broker/image/remote_folders.h"
+#include "schema/apis.h"
+#include "schema/describe_remote_logs.h"
 
 #include <stdlib.h>
 
-enum { POLL_US = 10 * US_PER_MS };
+enum { POLL_US = 10 * US_PER_MS, ASK_AGAIN_US = 200 * US_PER_MS };
 
 struct pending_folder {
     struct uuid topic_id;
@@ -25,6 +28,7 @@ struct deletion_wait {
     ARRAY_OF(struct pending_folder) folders;
     void (*done)(void *context);
     void *context;
+    struct describe_remote_logs_response writer;
 };
 
 static int compare_topics(const void *a, const void *b)
@@ -92,6 +96,39 @@ static void check(struct task *t)
     request_release(rq);
 }
 
+static task_step writer_responded;
+
+/* This node may be the only one that lacks weir.remote.url. */
+static void ask_writer(struct task *t)
+{
+    struct deletion_wait *w = CONTAINER_OF(t, struct deletion_wait, task);
+    const struct image_topic *state = image_topic_by_name(t->core->image, REMOTE_STATE_TOPIC);
+    const struct describe_remote_logs_request request = {.topics.len = 0};
+
+    if (state == NULL) {
+        check(t);
+        return;
+    }
+    task_call(t,
+              (struct task_call){.to = task_leader(state->id, 0),
+                                 .api = API_DESCRIBE_REMOTE_LOGS,
+                                 .in = &request,
+                                 .out = &w->writer},
+              writer_responded);
+}
+
+static void writer_responded(struct task *t)
+{
+    struct deletion_wait *w = CONTAINER_OF(t, struct deletion_wait, task);
+
+    if (t->err == OK && !w->writer.has_store) {
+        w->folders.len = 0;
+    }
+    if (t->err == OK || !task_retry(t, ASK_AGAIN_US, ask_writer)) {
+        check(t);
+    }
+}
+
 void folder_deletion_wait(struct request *rq, struct awaited_deletion *deletions, int32_t count,
                           void (*done)(void *context), void *context)
 {
@@ -101,13 +138,16 @@ void folder_deletion_wait(struct request *rq, struct awaited_deletion *deletions
         return;
     }
     *w = (struct deletion_wait){.rq = rq, .done = done, .context = context};
-    if (bytes_trim(config_text(rq->core->config, CONFIG_WEIR_REMOTE_URL)).len > 0) {
-        find_folders(w, deletions, count);
-    }
+    find_folders(w, deletions, count);
     task_init_in(&w->task, rq->core, rq->arena);
     task_set_timeout(&w->task, FOLDER_DELETION_WAIT_US);
     rq->handler_state = w;
     rq->sent = cancel;
     request_hold(rq);
-    check(&w->task);
+    if (w->folders.len > 0 &&
+        bytes_trim(config_text(rq->core->config, CONFIG_WEIR_REMOTE_URL)).len == 0) {
+        ask_writer(&w->task);
+    } else {
+        check(&w->task);
+    }
 }

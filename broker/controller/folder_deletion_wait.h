@@ -1,7 +1,8 @@
 /* broker/controller/folder_deletion_wait.h: delays a response until the object store knows that topics' folders are deleted.
  *
  * Until then, a restore from the store would bring their records back. See remote_deletion_is_pending(). Folders are found by their
- * topic's name, so a repeated request waits too. Without weir.remote.url nothing waits, because nobody would tell the store.
+ * topic's name, so a repeated request waits too. Nothing waits if both this node and the heartbeat's writer lack
+ * weir.remote.url, because the operator has then given up the store.
  *
  * OWNER    The request's core, on the controller. The wait holds the request, and uses rq->sent and rq->handler_state.
  */
@@ -10,7 +11,7 @@
 #include "broker/core/request.h"
 
 /* Shorter than the command line's default timeout, so that it gets the response. */
-enum { FOLDER_DELETION_WAIT_US = 5 * 1000 * 1000 };
+enum { FOLDER_DELETION_WAIT_US = 8 * 1000 * 1000 };
 
 #define FOLDER_DELETION_ADVICE                                                                   \
     "but the object store does not know that yet, so 'weir remote restore' could bring records " \

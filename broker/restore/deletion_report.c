@@ -54,11 +54,18 @@ void deletion_report_send(struct deletion_report *r, task_step *done)
                    r->heartbeat, copy_written);
 }
 
+void deletion_report_waive(struct deletion_report *r, task_step *done)
+{
+    deletion_report_prepare(r, BYTES_NULL);
+    r->done = done;
+    copy_written(&r->store.task);
+}
+
 static void copy_written(struct task *t)
 {
     struct deletion_report *r = report_of(t);
 
-    if (t->err != OK) {
+    if (t->err != OK || r->request.deletions.len <= 0) {
         r->done(t);
         return;
     }
@@ -73,6 +80,10 @@ static void copy_written(struct task *t)
 static void reported(struct task *t)
 {
     t->err = OK;
+    if (report_of(t)->heartbeat.at == NULL) {
+        report_of(t)->done(t);
+        return;
+    }
     store_task_list(t, cluster_folder(t->arena, cluster_own_name(t->core->image, t->arena)),
                     listed);
 }

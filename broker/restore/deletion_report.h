@@ -26,5 +26,7 @@ void deletion_report_prepare(struct deletion_report *r, struct bytes heartbeat);
 /* Call it when that heartbeat is in the cluster's store. `done` gets the report's task, and finds a failure of the store there. It may
  * run before this function returns. */
 void deletion_report_send(struct deletion_report *r, task_step *done);
+/* For a copy of a cluster: reports the pending deletions without using the store. `done` is as above. */
+void deletion_report_waive(struct deletion_report *r, task_step *done);
 /* Returns the milliseconds until a heartbeat may be written for a new deletion. */
 int64_t deletion_report_delay_ms(const struct deletion_report *r);

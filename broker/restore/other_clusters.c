@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/sort.h"
 #include "broker/image/backup_state.h"
+#include "broker/restore/claim_watch.h"
 #include "broker/tiering/remote_layout.h"
 
 /* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
@@ -132,11 +133,25 @@ static void read_copy(struct task *t)
     list_copies(t);
 }
 
-/* A cluster that has taken the heartbeat over may have older metadata on purpose, and use the folders again. */
-static bool is_taken_over(const struct cluster_heartbeat *h, const struct cluster_heartbeat *copy)
+static bool has_new_process(const struct cluster_heartbeat *h, const struct cluster_heartbeat *copy)
 {
-    return h->reclaim_term != copy->reclaim_term ? h->reclaim_term > copy->reclaim_term
-                                                 : h->takeovers > copy->takeovers;
+    for (int32_t i = 0; i < h->processes.len; i++) {
+        if (!heartbeat_lists(copy, h->processes.at[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A heartbeat with older metadata than a copy is late if it was written earlier, or by processes that ran when the copy was written.
+ * Otherwise the cluster was put back to that metadata, and may use the folders again. A takeover shows that even if a clock was wrong. */
+static bool is_late(const struct cluster_heartbeat *h, const struct cluster_heartbeat *copy)
+{
+    const bool is_taken_over = h->reclaim_term != copy->reclaim_term
+                                   ? h->reclaim_term > copy->reclaim_term
+                                   : h->takeovers > copy->takeovers;
+
+    return !is_taken_over && (h->written_ms < copy->written_ms || !has_new_process(h, copy));
 }
 
 static void copy_read(struct task *t)
@@ -147,7 +162,7 @@ static void copy_read(struct task *t)
     if (t->err == OK &&
         cluster_file_read(arena_copy(t->arena, o->store.content), t->arena,
                           &cluster_heartbeat_message, &copy) == OK &&
-        !is_taken_over(h, &copy)) {
+        is_late(h, &copy)) {
         h->folders = copy.folders; /* the copies are listed from old to new */
     }
     t->err = t->err == ERR_NOT_FOUND ? OK : t->err;

@@ -221,10 +221,8 @@ bool tiered_log_trim(struct tiered_log *t, int64_t offset)
 /* The objects of such a folder belong to another cluster, so a restore does not continue this one. */
 static bool only_reads(const struct tiered_log *t)
 {
-    const enum store_access access = store_access(t->partition->core);
-
-    return !tiered_log_is_owned(t) || t->session->state.is_taken || access == STORE_USED_BY_OTHER ||
-           access == STORE_MOVED_COPY;
+    return !tiered_log_is_owned(t) || t->session->state.is_taken ||
+           store_is_of_original(t->partition->core);
 }
 
 bool tiered_log_publish_start(struct tiered_log *t, int64_t offset)

@@ -42,6 +42,13 @@ int64_t store_process_of(const struct core *c, const struct image_broker *b);
 
 /* STORE_GRANTED if heartbeats are off. */
 enum store_access store_access(const struct core *c);
+/* True if the store belongs to the original of this cluster. A restore then does not continue this cluster, so its trims and deletions
+ * need not reach the store. */
+static inline bool store_is_of_original(const struct core *c)
+{
+    return store_access(c) == STORE_USED_BY_OTHER || store_access(c) == STORE_MOVED_COPY;
+}
+
 /* On core 0. The other cores follow a moment later. */
 void store_access_set(struct core *c, enum store_access access);
 

@@ -344,8 +344,8 @@ SCENARIO(restore_snapshots_follow_the_metadata_and_go_with_the_last_topic, SIM_F
     end(s);
 }
 
-/* The cluster is lost before it has emptied the folder. An earlier heartbeat then arrives late, or is that of an older copy which has
- * taken over. */
+/* The cluster is lost before it has emptied the folder. A heartbeat with older metadata then replaces the last one. With even
+ * seeds it is from a dead or a paused writer. With odd ones the cluster was put back, and has taken it over or found it missing. */
 SCENARIO(restore_knows_a_deletion_that_the_heartbeat_lacks, SIM_FEW_SEEDS)
 {
     struct stage *s = begin(run);
@@ -364,7 +364,9 @@ SCENARIO(restore_knows_a_deletion_that_the_heartbeat_lacks, SIM_FEW_SEEDS)
         if (bytes_ends_with(saved[2 * i], BYTES("/heartbeat"))) {
             ASSERT(cluster_file_read(saved[2 * i + 1], run->arena, &cluster_heartbeat_message,
                                      &h) == OK);
-            h.takeovers += (int32_t)(run->seed % 2);
+            h.takeovers += run->seed % 4 == 1;
+            h.written_ms += run->seed % 4 > 1 ? 20000 : 0;
+            h.processes.at[0] ^= run->seed % 4 != 2;
             saved[2 * i + 1] = cluster_file_write(run->arena, &cluster_heartbeat_message, &h);
         }
     }

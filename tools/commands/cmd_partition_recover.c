@@ -324,7 +324,10 @@ static void explain(const struct recovery *r)
         (void)fprintf(
             stderr,
             "%d partition%s on an offline disk, with no usable replica. A recovery deletes ALL\n"
-            "records on that disk's replica, even if the disk comes back.\n%s",
+            "records on that disk's replica, even if the disk comes back. If the replica was "
+            "being\n"
+            "moved, it also deletes its -future or -left folder on another disk; the node's log\n"
+            "names that folder, and the manual says how to use it instead.\n%s",
             r->offline, r->offline == 1 ? " is" : "s are",
             is_forced
                 ? ""
