@@ -96,7 +96,7 @@ static void check(struct task *t)
     request_release(rq);
 }
 
-static task_step writer_responded;
+static void writer_responded(struct task *t);
 
 /* This node may be the only one that lacks weir.remote.url. */
 static void ask_writer(struct task *t)
