@@ -8,8 +8,8 @@
 #include "base/sort.h"
 #include "broker/calls/task.h"
 #include "broker/config/config.h"
-#include "broker/image/internal_topics.h"
 #include "broker/image/remote_folders.h"
+#include "schema/alter_remote_folders.h"
 #include "schema/apis.h"
 #include "schema/describe_remote_logs.h"
 
@@ -19,6 +19,7 @@ enum { POLL_US = 10 * US_PER_MS, ASK_AGAIN_US = 200 * US_PER_MS };
 
 struct pending_folder {
     struct uuid topic_id;
+    int64_t generation;
     struct awaited_deletion *deletion;
 };
 
@@ -28,7 +29,10 @@ struct deletion_wait {
     ARRAY_OF(struct pending_folder) folders;
     void (*done)(void *context);
     void *context;
-    struct describe_remote_logs_response writer;
+    int32_t storeless_up_to; /* the brokers with an id up to this one have no store */
+    int32_t asked;
+    struct describe_remote_logs_response described;
+    struct alter_remote_folders_response altered;
 };
 
 static int compare_topics(const void *a, const void *b)
@@ -59,7 +63,7 @@ static void find_folders(struct deletion_wait *w, struct awaited_deletion *delet
                 : len;
 
         if (at < len && bytes_equal(sorted[at]->topic, r->topic_name)) {
-            const struct pending_folder folder = {r->topic_id, sorted[at]};
+            const struct pending_folder folder = {r->topic_id, r->generation, sorted[at]};
 
             (void)ARRAY_APPEND(w->rq->arena, w->folders.at, w->folders.len, w->folders.capacity,
                                folder);
@@ -96,35 +100,58 @@ static void check(struct task *t)
     request_release(rq);
 }
 
-static void writer_responded(struct task *t);
+/* ---- a store that the operator has given up ---- */
 
-/* This node may be the only one that lacks weir.remote.url. */
-static void ask_writer(struct task *t)
+static task_step ask_broker, broker_responded;
+
+/* If this fails, the deletions stay pending. */
+static void give_up_store(struct deletion_wait *w)
 {
-    struct deletion_wait *w = CONTAINER_OF(t, struct deletion_wait, task);
-    const struct image_topic *state = image_topic_by_name(t->core->image, REMOTE_STATE_TOPIC);
-    const struct describe_remote_logs_request request = {.topics.len = 0};
+    const struct alter_remote_folders_request request = {
+        .deletions = alter_remote_folders_request_deletions_new(w->rq->arena, w->folders.len)};
 
-    if (state == NULL) {
-        check(t);
-        return;
+    for (int32_t i = 0; i < request.deletions.len; i++) {
+        request.deletions.at[i].topic_id = w->folders.at[i].topic_id;
+        request.deletions.at[i].generation = w->folders.at[i].generation;
     }
-    task_call(t,
-              (struct task_call){.to = task_leader(state->id, 0),
-                                 .api = API_DESCRIBE_REMOTE_LOGS,
+    task_call(&w->task,
+              (struct task_call){.to = task_controller(),
+                                 .api = API_ALTER_REMOTE_FOLDERS,
                                  .in = &request,
-                                 .out = &w->writer},
-              writer_responded);
+                                 .out = &w->altered},
+              check);
 }
 
-static void writer_responded(struct task *t)
+static void ask_broker(struct task *t)
+{
+    struct deletion_wait *w = CONTAINER_OF(t, struct deletion_wait, task);
+    const struct describe_remote_logs_request request = {.topics.len = 0};
+
+    for (int32_t i = 0; i < image_broker_count(t->core->image); i++) {
+        const struct image_broker *b = image_broker_at(t->core->image, i);
+
+        if (b->id > w->storeless_up_to && !b->only_controls) {
+            w->asked = b->id;
+            task_call(t,
+                      (struct task_call){.to = task_node(b->id),
+                                         .api = API_DESCRIBE_REMOTE_LOGS,
+                                         .in = &request,
+                                         .out = &w->described},
+                      broker_responded);
+            return;
+        }
+    }
+    give_up_store(w);
+}
+
+static void broker_responded(struct task *t)
 {
     struct deletion_wait *w = CONTAINER_OF(t, struct deletion_wait, task);
 
-    if (t->err == OK && !w->writer.has_store) {
-        w->folders.len = 0;
-    }
-    if (t->err == OK || !task_retry(t, ASK_AGAIN_US, ask_writer)) {
+    if (t->err == OK && !w->described.has_store) {
+        w->storeless_up_to = w->asked;
+        ask_broker(t);
+    } else if (t->err == OK || !task_retry(t, ASK_AGAIN_US, ask_broker)) {
         check(t);
     }
 }
@@ -137,7 +164,7 @@ void folder_deletion_wait(struct request *rq, struct awaited_deletion *deletions
     if (w == NULL || rq->arena->exhausted) {
         return;
     }
-    *w = (struct deletion_wait){.rq = rq, .done = done, .context = context};
+    *w = (struct deletion_wait){.rq = rq, .done = done, .context = context, .storeless_up_to = -1};
     find_folders(w, deletions, count);
     task_init_in(&w->task, rq->core, rq->arena);
     task_set_timeout(&w->task, FOLDER_DELETION_WAIT_US);
@@ -146,7 +173,7 @@ void folder_deletion_wait(struct request *rq, struct awaited_deletion *deletions
     request_hold(rq);
     if (w->folders.len > 0 &&
         bytes_trim(config_text(rq->core->config, CONFIG_WEIR_REMOTE_URL)).len == 0) {
-        ask_writer(&w->task);
+        ask_broker(&w->task);
     } else {
         check(&w->task);
     }

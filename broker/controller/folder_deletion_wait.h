@@ -1,8 +1,8 @@
 /* broker/controller/folder_deletion_wait.h: delays a response until the object store knows that topics' folders are deleted.
  *
  * Until then, a restore from the store would bring their records back. See remote_deletion_is_pending(). Folders are found by their
- * topic's name, so a repeated request waits too. Nothing waits if both this node and the heartbeat's writer lack
- * weir.remote.url, because the operator has then given up the store.
+ * topic's name, so a repeated request waits too. If this node and all brokers lack weir.remote.url, the operator has given up
+ * the store, and the deletions are recorded as no longer pending.
  *
  * OWNER    The request's core, on the controller. The wait holds the request, and uses rq->sent and rq->handler_state.
  */

@@ -9,7 +9,6 @@
 #include "broker/partition/trim.h"
 
 #include "broker/image/remote_folders.h"
-#include "broker/objects/object_store.h"
 #include "broker/partition/directory_moves.h"
 #include "broker/partition/lost_end.h"
 #include "broker/partition/machine.h"
@@ -100,12 +99,10 @@ static enum err move_start(struct partition *p, struct trim *t)
     return OK;
 }
 
-/* True if the store may still have a restorable folder from before tiering was disabled. An operator ends that wait for a store that is
- * gone by removing it from the broker's settings. */
+/* True if the store may still have a restorable folder from before tiering was disabled. */
 static bool has_former_folder(const struct partition *p)
 {
-    return object_store_exists(p->core->node) &&
-           remote_deletion_is_pending(p->core->image, p->key.topic_id);
+    return remote_deletion_is_pending(p->core->image, p->key.topic_id);
 }
 
 static bool copies_have_start(struct partition *p, const struct trim *t)

@@ -191,6 +191,10 @@ static void check_heartbeat(struct timer *timer)
         return;
     }
     b->heartbeat.state = CYCLE_RUNNING;
+    if (store_is_of_original(c) && must_write_deletions(c)) {
+        deletion_report_waive(&b->deletions, deletions_reported);
+        return;
+    }
     b->read_us = c->now_us;
     store_claim_check(&b->claim, is_writer(c), claim_checked);
 }
@@ -201,10 +205,6 @@ static void claim_checked(struct task *t)
     struct core *c = t->core;
     struct cluster_backup *b = running_backup(t);
 
-    if (t->err == OK && !b->claim.may_write && store_is_of_original(c) && must_write_deletions(c)) {
-        deletion_report_waive(&b->deletions, deletions_reported);
-        return;
-    }
     if (b->claim.exists || !b->claim.may_write || !b->claim.is_writer || !has_folders(c->image)) {
         write_heartbeat(t);
         return;

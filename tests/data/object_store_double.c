@@ -5,12 +5,6 @@
 #include "broker/core/core.h"
 #include "broker/objects/object_store.h"
 
-bool object_store_exists(const struct node *n)
-{
-    (void)n;
-    return false;
-}
-
 void object_store_submit(struct core *c, struct object_request *r)
 {
     (void)c;

@@ -91,6 +91,11 @@ SCENARIO(tiering_deletion_does_not_wait_without_a_store, SIM_FEW_SEEDS)
     struct remote_folder_record folder;
     struct stage *s = begin_archived(run, &folder);
 
+    if (run->seed % 4 > 1) {
+        set_down(s, true);
+        SCENARIO_CHECK(tiered_alter(&s->model, TIERED_TOPIC, DISABLE) == KAFKA_REQUEST_TIMED_OUT,
+                       "no wait");
+    }
     s->cluster.bucket = NULL;
     s->cluster.starting = remove_store;
     cluster_stage_blackout(&s->cluster);
@@ -116,18 +121,14 @@ SCENARIO(tiering_deletion_waits_if_only_the_controller_lacks_the_store, SIM_FEW_
     s->cluster.bucket = s->model.bucket;
     for (int i = 0;; i++) {
         run_for(s, 10 * SECOND_US);
-        const int controller = script_controller(s->model.client),
-                  writer = script_leader(s->model.client, "__remote_log_state", 0);
+        const int controller = script_controller(s->model.client);
 
-        if (controller == 0 && writer != 0) {
+        if (controller == 0) {
             break;
         }
         SCENARIO_CHECK(i < 40, "broker 0 does not become the controller");
-        s->cluster.starting = controller == 0 ? remove_store : choose_heartbeats;
-        s->cluster.bucket = controller == 0 ? NULL : s->model.bucket;
         cluster_stage_power_cut(&s->cluster, MAX(controller, 0));
     }
-    s->cluster.bucket = s->model.bucket;
     enum kafka_error e;
 
     WAIT(s, (e = tiered_delete(&s->model, TIERED_TOPIC)) != KAFKA_NETWORK_EXCEPTION);
