@@ -521,6 +521,12 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
         image_topic_by_name(c->image, REMOTE_STATE_TOPIC) == NULL) {
         return;
     }
+    /* A reclaim makes this cluster the owner at once, even if the store is down before the next check. */
+    if (old != NULL && store_is_of_original(c) &&
+        remote_folders_summarize(c->image).reclaim_term >
+            remote_folders_summarize(old).reclaim_term) {
+        store_access_set(c, STORE_CHECKING);
+    }
     store_claim_image_changed(&b->claim);
     bool has_other_folders = old == NULL || image_owns_backup(old) != image_owns_backup(c->image) ||
                              image_topic_by_name(old, REMOTE_STATE_TOPIC) == NULL ||

@@ -53,7 +53,6 @@ struct remote_purge {
     struct remote_job *job;
     struct folder *current; /* the folder of the running job */
     uint64_t begun_us;
-    uint64_t pending_us; /* since when some deletion has awaited the store; 0: none does */
     char failure[TIERING_FAILURE_BYTES];
 };
 
@@ -385,10 +384,31 @@ static enum err merge(struct remote_purge *purge)
     return e;
 }
 
+/* A node without a store reports these too, because they still hold up trims. */
+static void note_pending(struct core *c)
+{
+    struct tiering *all = c->tiering;
+
+    for (int32_t i = 0; i < image_record_count(c->image, RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
+
+        if (remote_folder_awaits_store(c->image, r)) {
+            all->pending_us = all->pending_us != 0 ? all->pending_us : MAX(c->now_us, 1u);
+            (void)snprintf(all->pending_text, sizeof(all->pending_text),
+                           "the object store does not know yet that %.*s is deleted or no longer "
+                           "tiered, so a restore could undo that",
+                           BYTES_ARG(r->topic_name));
+            return;
+        }
+    }
+    all->pending_us = 0;
+}
+
 enum err remote_purge_follow(struct core *c)
 {
     struct remote_purge *purge = c->tiering->purge;
 
+    note_pending(c);
     if (!object_store_exists(c->node) ||
         (purge == NULL && image_record_count(c->image, RECORDS_REMOTE_FOLDER) == 0)) {
         return OK;
@@ -400,11 +420,6 @@ enum err remote_purge_follow(struct core *c)
         }
         purge->core = c;
         purge->timer.fire = step;
-    }
-    if (remote_folders_summarize(c->image).pending_count == 0) {
-        purge->pending_us = 0;
-    } else if (purge->pending_us == 0) {
-        purge->pending_us = MAX(c->now_us, 1u);
     }
     wake(purge, 0);
     return merge(purge);
@@ -447,8 +462,8 @@ const char *tiering_purge_failure(const struct core *c)
     if (purge != NULL && !list_empty(&purge->folders) && purge->failure[0] != '\0') {
         return purge->failure;
     }
-    return purge != NULL && purge->pending_us != 0 && c->now_us - purge->pending_us >= PENDING_US
-               ? "the object store does not know of the deletion yet, so a restore could undo it"
+    return c->tiering->pending_us != 0 && c->now_us - c->tiering->pending_us >= PENDING_US
+               ? c->tiering->pending_text
                : NULL;
 }
 

@@ -3,6 +3,7 @@
 
 #include "broker/core/collect.h"
 #include "broker/tiering/store_access.h"
+#include "broker/tiering/tiering.h"
 
 struct tiered_log;
 
@@ -23,6 +24,8 @@ struct tiering {
     uint64_t failing_us; /* when the first probe that failed since the last response began, or 0 */
     struct timer retry;  /* runs after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
+    uint64_t pending_us; /* core 0: since when some deletion has awaited the store; 0: none does */
+    char pending_text[TIERING_FAILURE_BYTES];
 
     bool knows_backup; /* see remote_job_check_backup() */
 

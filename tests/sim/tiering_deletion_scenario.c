@@ -99,6 +99,8 @@ SCENARIO(tiering_deletion_does_not_wait_without_a_store, SIM_FEW_SEEDS)
     s->cluster.bucket = NULL;
     s->cluster.starting = remove_store;
     cluster_stage_blackout(&s->cluster);
+    WAIT(s, run->seed % 4 <= 1 ||
+                tiering_purge_failure(node_core(s->cluster.brokers[0].node, 0)) != NULL);
     WAIT(s, tiered_alter(&s->model, TIERED_TOPIC, DISABLE) != KAFKA_NOT_CONTROLLER);
     alter(s, DISABLE);
     WAIT(s, tiered_write(&s->model, 0, 1));

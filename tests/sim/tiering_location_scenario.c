@@ -169,6 +169,29 @@ SCENARIO(tiering_copy_in_a_new_location_waits_for_the_operator, SIM_FEW_SEEDS)
 }
 
 /* An empty node has no sign of a copy. Two of them form a quorum without the node that has one. */
+SCENARIO(tiering_copy_waits_for_the_store_once_it_is_reclaimed, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    const struct command how = terminal(s);
+    const bool is_reclaimed = run->seed % 2 == 1;
+    const enum kafka_error expected = is_reclaimed ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE;
+    enum kafka_error e;
+
+    copy_elsewhere(s, KEEPS_TIMES);
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
+    SCENARIO_CHECK(!is_reclaimed || command_run(&how, "remote reclaim --all" ORIGINAL).status == 0,
+                   "the reclaim fails");
+    set_down(s, true);
+    run_for(s, 5 * SECOND_US);
+    s->model.awaits_trims = true;
+    WAIT(s, (e = tiered_trim(&s->model, 0, 1)) != KAFKA_NETWORK_EXCEPTION);
+    SCENARIO_CHECK(e != KAFKA_NONE || !is_reclaimed, "the trim is acknowledged without the store");
+    WAIT(s, (e = tiered_delete(&s->model, TIERED_TOPIC)) != KAFKA_NETWORK_EXCEPTION);
+    SCENARIO_CHECK(e == expected, "the deletion ends with error %d", e);
+    end(s);
+}
+
 SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 3);
