@@ -180,9 +180,15 @@ def shared_objects_survive_without_a_heartbeat(damages_head):
         with Node(*settings) as other:
             assert "weir backup restore" in weir(other.at, "remote", "restore", "orders", "--force", expect=REFUSED)[1]
         with silent:
-            for words in ("trim", "orders", "--to", "1"), ("delete", "orders"):
-                retry(silent.at, "topic", *words, "--yes")
-                until(lambda: "backup that is newer" in attempt(silent.at, "cluster", "health").stdout, "a refused deletion")
+            def refuses_to_delete():
+                return "backup that is newer" in attempt(silent.at, "cluster", "health").stdout
+
+            retry(silent.at, "topic", "trim", "orders", "--to", "1", "--yes")
+            until(refuses_to_delete, "a refused deletion of trimmed objects")
+            # Without heartbeats only an empty folder tells the store of a deletion, so this one is never acknowledged.
+            assert "object store" in weir(silent.at, "topic", "delete", "orders", "--yes", expect=REFUSED)[1]
+            assert "orders" not in weir(silent.at, "topic", "list")[0]
+            until(refuses_to_delete, "a refused deletion of the folder")
         if damages_head:
             max(pathlib.Path(folder).glob("backups/*/heads/*")).write_bytes(b"damage")
             with Node(*settings) as other:
