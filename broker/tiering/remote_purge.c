@@ -395,9 +395,13 @@ static void note_pending(struct core *c)
         if (remote_folder_awaits_store(c->image, r)) {
             all->pending_us = all->pending_us != 0 ? all->pending_us : MAX(c->now_us, 1u);
             (void)snprintf(all->pending_text, sizeof(all->pending_text),
-                           "the object store does not know yet that %.*s is deleted or no longer "
-                           "tiered, so a restore could undo that",
-                           BYTES_ARG(r->topic_name));
+                           "the object store does not know yet that %.*s %s, so a restore could "
+                           "undo that; changes waiting: %d",
+                           BYTES_ARG(r->topic_name),
+                           image_topic_by_id(c->image, r->topic_id) == NULL
+                               ? "was deleted"
+                               : "had its tiering disabled",
+                           remote_folders_summarize(c->image).pending_count);
             return;
         }
     }

@@ -78,9 +78,13 @@ SCENARIO(tiering_deletion_is_acknowledged_when_the_store_knows_it, SIM_FEW_SEEDS
         SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_REQUEST_TIMED_OUT,
                        "a repeat hides the pending deletion");
     }
-    SCENARIO_CHECK((tiering_purge_failure(node_core(s->cluster.brokers[2].node, 0)) != NULL) ==
-                       is_down,
-                   "health is wrong");
+    const char *failure = tiering_purge_failure(node_core(s->cluster.brokers[2].node, 0));
+
+    SCENARIO_CHECK((failure != NULL) == is_down, "health is wrong");
+    SCENARIO_CHECK(failure == NULL ||
+                       (strstr(failure, disables ? "tiering disabled" : "was deleted") != NULL &&
+                        strstr(failure, "changes waiting: 1") != NULL),
+                   "health says: %s", failure);
     set_down(s, false);
     WAIT(s, folder_count(s) == 0);
     end(s);

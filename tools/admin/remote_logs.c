@@ -219,8 +219,7 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
         add_finding(f, node, "cannot lead tiered partitions", BYTES("weir.remote.url is not set"));
     }
     if (response.delete_failure.at != NULL) {
-        add_finding(f, node, "cannot delete the objects of a deleted topic",
-                    response.delete_failure);
+        add_finding(f, node, "cannot finish deleting a topic's objects", response.delete_failure);
     }
     if (response.backup_failure.at != NULL) {
         add_finding(f, node, "cannot write the cluster's heartbeat or snapshot",
