@@ -31,6 +31,11 @@ def fill(node, *options):
         weir(node.at, "produce", "t", f"r{i}")
 
 
+def await_upload(node):
+    until(lambda: (rows(node.at, "topic", "describe", "t")[0]["partitions"][0].get("remote") or {}).get("remote_end") == RECORDS,
+          "a complete upload")
+
+
 def corrupt_header(log, offset):
     [segment] = log.glob("*.log")
     content, position = bytearray(segment.read_bytes()), 0
@@ -175,7 +180,7 @@ def the_backup_takes_no_checkpoint_of_the_shorter_log():
 def a_trim_of_a_tiered_log_keeps_the_later_uploads():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as store, Node(f"weir.remote.url=file://{store}", *STORE) as node:
         fill(node, "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0")
-        until(lambda: any(f"r{RECORDS - 1}".encode() in path.read_bytes() for path in Path(store).rglob("*") if path.is_file()))
+        await_upload(node)
         restart_with_hidden_end(node)
         until(lambda: 'failures=32 cause="corruption hides the end' in node.log_of_this_start())  # the next retry is far off
         weir(node.at, "topic", "trim", "t", "--to", "end", "--yes")
@@ -185,7 +190,7 @@ def a_trim_of_a_tiered_log_keeps_the_later_uploads():
 def a_trimmed_tiered_log_can_be_trimmed_to_its_hidden_end():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as store, Node(f"weir.remote.url=file://{store}", *STORE) as node:
         fill(node, "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0")
-        until(lambda: any(f"r{RECORDS - 1}".encode() in path.read_bytes() for path in Path(store).rglob("*") if path.is_file()))
+        await_upload(node)
         weir(node.at, "topic", "trim", "t", "--to", "1", "--yes")
         restart_with_hidden_end(node)
         until(lambda: 'cause="corruption hides the end' in node.log_of_this_start())
