@@ -252,8 +252,9 @@ struct discard_job {
 enum err move_folder_retire(struct move_folder *f)
 {
     bool is_empty;
+    const enum err e = f->kind == FOLDER_DELETE ? ERR_NOT_FOUND : look_up(f, &is_empty);
 
-    if (f->kind != FOLDER_DELETE && look_up(f, &is_empty) != ERR_NOT_FOUND) {
+    if (e != ERR_NOT_FOUND && e != ERR_USAGE) { /* ERR_USAGE: a file is in the way of the folder */
         TRY(move_folder_rename(f, FOLDER_DELETE));
     }
     f->kind = FOLDER_DELETE;
