@@ -11,6 +11,7 @@
 #include "broker/image/image_records.h"
 #include "broker/objects/object_store.h"
 #include "broker/restore/cluster_backup.h"
+#include "broker/tiering/pending_deletions.h"
 #include "broker/tiering/store_access.h"
 #include "broker/tiering/tiering.h"
 
@@ -68,6 +69,19 @@ static void describe(struct describing *d, const struct partition *p,
             .delete_lag_offsets = s->is_loaded ? s->delete_lag_offsets : -1};
 }
 
+/* Null if nothing is wrong. */
+static struct bytes describe_deletions(const struct core *c, struct arena *arena)
+{
+    const char *failure = tiering_purge_failure(c);
+    const struct bytes pending = pending_deletions_describe(c, arena);
+
+    if (failure == NULL) {
+        return pending;
+    }
+    return arena_format(arena, "%s%s%.*s", failure, pending.len > 0 ? "; " : "",
+                        BYTES_ARG(pending));
+}
+
 static bool visit(struct core *on, struct core_collect *collect)
 {
     struct describing *d = CONTAINER_OF(collect, struct describing, collect);
@@ -94,8 +108,8 @@ static bool visit(struct core *on, struct core_collect *collect)
     if (d->topic < d->out->topics.len) {
         return true;
     }
-    if (on->index == 0 && d->shows_deletions && tiering_purge_failure(on) != NULL) {
-        d->out->delete_failure = arena_copy(d->rq->arena, bytes_of(tiering_purge_failure(on)));
+    if (on->index == 0 && d->shows_deletions) {
+        d->out->delete_failure = describe_deletions(on, d->rq->arena);
     }
     if (d->shows_deletions && cluster_backup_failure(on) != NULL) {
         d->out->backup_failure = arena_copy(d->rq->arena, bytes_of(cluster_backup_failure(on)));

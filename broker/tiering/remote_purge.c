@@ -30,7 +30,6 @@
 #define NO_CONTROLLER "the controller does not respond"
 
 enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ACCESS_US = 500 * 1000 };
-enum { PENDING_US = 4 * 1000 * 1000 }; /* a longer wait is reported, before its request times out */
 
 struct folder {
     struct list_link link; /* in the order of the records */
@@ -288,6 +287,7 @@ static void step(struct timer *timer)
     uint64_t hold_us = is_responsible(c) ? 0 : BACKUP_TIMEOUTS * tiering_timeout_us(c),
              due_us = UINT64_MAX;
     struct folder *first = NULL;
+    bool is_retrying = false;
 
     list_for_each (&purge->folders, link) {
         struct folder *f = CONTAINER_OF(link, struct folder, link);
@@ -296,6 +296,10 @@ static void step(struct timer *timer)
             due_us = MAX(f->due_us, f->seen_us + hold_us);
             first = f;
         }
+        is_retrying |= f->failures > 0 && f->seen_us + hold_us <= c->now_us;
+    }
+    if (!is_retrying) { /* another node has finished the failed folder, or has taken it over */
+        purge->failure[0] = '\0';
     }
     if (purge->job != NULL || first == NULL) {
         return;
@@ -384,35 +388,10 @@ static enum err merge(struct remote_purge *purge)
     return e;
 }
 
-/* A node without a store reports these too, because they still hold up trims. */
-static void note_pending(struct core *c)
-{
-    struct tiering *all = c->tiering;
-
-    for (int32_t i = 0; i < image_record_count(c->image, RECORDS_REMOTE_FOLDER); i++) {
-        const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
-
-        if (remote_folder_awaits_store(c->image, r)) {
-            all->pending_us = all->pending_us != 0 ? all->pending_us : MAX(c->now_us, 1u);
-            (void)snprintf(all->pending_text, sizeof(all->pending_text),
-                           "the object store does not know yet that %.*s %s, so a restore could "
-                           "undo that; changes waiting: %d",
-                           BYTES_ARG(r->topic_name),
-                           image_topic_by_id(c->image, r->topic_id) == NULL
-                               ? "was deleted"
-                               : "had its tiering disabled",
-                           remote_folders_summarize(c->image).pending_count);
-            return;
-        }
-    }
-    all->pending_us = 0;
-}
-
 enum err remote_purge_follow(struct core *c)
 {
     struct remote_purge *purge = c->tiering->purge;
 
-    note_pending(c);
     if (!object_store_exists(c->node) ||
         (purge == NULL && image_record_count(c->image, RECORDS_REMOTE_FOLDER) == 0)) {
         return OK;
@@ -463,12 +442,7 @@ const char *tiering_purge_failure(const struct core *c)
 {
     const struct remote_purge *purge = c->tiering->purge;
 
-    if (purge != NULL && !list_empty(&purge->folders) && purge->failure[0] != '\0') {
-        return purge->failure;
-    }
-    return c->tiering->pending_us != 0 && c->now_us - c->tiering->pending_us >= PENDING_US
-               ? c->tiering->pending_text
-               : NULL;
+    return purge != NULL && purge->failure[0] != '\0' ? purge->failure : NULL;
 }
 
 void remote_purge_free(struct core *c)

@@ -17,6 +17,7 @@
 #include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
 #include "broker/security/quota_buckets.h"
+#include "broker/tiering/pending_deletions.h"
 #include "broker/tiering/remote_purge.h"
 #include "broker/tiering/tiered_log.h"
 
@@ -241,6 +242,15 @@ static void retry_later(struct core *c)
     }
 }
 
+static enum err follow_deletions(struct core *c)
+{
+    if (c->index != 0) {
+        return OK;
+    }
+    pending_deletions_follow(c);
+    return remote_purge_follow(c);
+}
+
 enum err tiering_open(struct core *c)
 {
     c->tiering = mem_zalloc(1, sizeof(*c->tiering));
@@ -251,7 +261,7 @@ enum err tiering_open(struct core *c)
     c->tiering->opened_version = c->image == NULL ? INT64_MAX : image_version(c->image);
     c->tiering->retry.fire = retry;
     c->tiering->spare_timer.fire = free_spares;
-    return c->index == 0 && c->image != NULL ? remote_purge_follow(c) : OK;
+    return c->image != NULL ? follow_deletions(c) : OK;
 }
 
 void tiering_configure(struct partition *p)
@@ -266,7 +276,7 @@ void tiering_configure(struct partition *p)
 
 void tiering_image_changed(struct core *c, const struct image *old)
 {
-    if (c->index == 0 && remote_purge_follow(c) != OK) {
+    if (follow_deletions(c) != OK) {
         retry_later(c);
     }
     if (old != NULL && image_records_of(old, RECORDS_MIRROR_CHECKPOINT) !=

@@ -30,8 +30,7 @@ struct tiering_status {
 bool tiering_status(const struct partition *p, struct tiering_status *out);
 /* Like plog_retained_ms(), but for both tiers of any partition. INT64_MAX also if the log start is unknown. On the partition's core. */
 int64_t tiering_next_deletion_ms(const struct partition *p, bool *by_size);
-/* Why this node's last attempt to empty the folder of a deleted topic failed, or that a deletion is pending for too long, or NULL.
- * On core 0. */
+/* Why this node's last attempt to empty the folder of a deleted topic failed, or NULL. On core 0. */
 const char *tiering_purge_failure(const struct core *c);
 /* On core 0. A deleted folder with an owner file may still have another user, so it is emptied only after broker/restore/ has checked
  * that. The first function says whether a folder waits for that check, and the second ends the wait. */

@@ -24,8 +24,8 @@ struct tiering {
     uint64_t failing_us; /* when the first probe that failed since the last response began, or 0 */
     struct timer retry;  /* runs after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
-    uint64_t pending_us; /* core 0: since when some deletion has awaited the store; 0: none does */
-    char pending_text[TIERING_FAILURE_BYTES];
+    uint64_t
+        pending_us; /* pending_deletions.c: since when some deletion has awaited the store; 0: none does */
 
     bool knows_backup; /* see remote_job_check_backup() */
 

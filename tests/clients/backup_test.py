@@ -158,6 +158,22 @@ def shared_objects_survive_older_disks_and_other_clusters():
             assert retry(older.at, "consume", "orders", "-e").split() == ["order-record"]
 
 
+def a_deletion_names_the_heartbeats_that_it_waits_for():
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
+        settings = (f"weir.remote.url=file://{folder}", *FAST, *PROMPT)
+        with Node(*settings) as node:
+            retry(node.at, "topic", "create", "orders", *TIERED)
+            weir(node.at, "backup", "enable")
+            await_checkpoint(node.at)
+            node.stop()
+            silent = Node(*settings, "weir.remote.heartbeat.interval.ms=0")
+            shutil.copytree(f"{node.data}/data", f"{silent.data}/data")
+        with silent:
+            weir(silent.at, "topic", "delete", "orders", "--yes", expect=REFUSED)
+            health = " ".join(weir(silent.at, "cluster", "health", expect=CHECK)[0].split())
+            assert "orders was deleted" in health and "set weir.remote.heartbeat.interval.ms above 0" in health, health
+
+
 def shared_objects_survive_without_a_heartbeat(damages_head):
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         settings = (f"weir.remote.url=file://{folder}", *FAST, *PROMPT)
@@ -189,6 +205,7 @@ def shared_objects_survive_without_a_heartbeat(damages_head):
             assert "object store" in weir(silent.at, "topic", "delete", "orders", "--yes", expect=REFUSED)[1]
             assert "orders" not in weir(silent.at, "topic", "list")[0]
             until(refuses_to_delete, "a refused deletion of the folder")
+            assert "changes waiting: 1" in attempt(silent.at, "cluster", "health").stdout
         if damages_head:
             max(pathlib.Path(folder).glob("backups/*/heads/*")).write_bytes(b"damage")
             with Node(*settings) as other:
@@ -339,6 +356,7 @@ tests.test(a_purge_names_uncompacted_values)
 tests.test(a_purge_spares_the_rest_of_a_trimmed_batch)
 tests.test(a_purge_replaces_the_snapshots)
 tests.test(one_lost_page_costs_nothing_and_two_cost_only_their_records)
+tests.test(a_deletion_names_the_heartbeats_that_it_waits_for)
 tests.test(shared_objects_survive_without_a_heartbeat, False)
 tests.test(shared_objects_survive_without_a_heartbeat, True)
 tests.test(a_failure_names_no_source_file)

@@ -2,6 +2,8 @@
  *
  * PROMISE  That step, and any later trim, is acknowledged only when a restore from the bucket can no longer bring the records back.
  */
+#include "broker/image/remote_folders.h"
+#include "broker/tiering/pending_deletions.h"
 #include "tests/sim/tiering_stage.h"
 
 #define DISABLE SETTINGS("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
@@ -16,6 +18,15 @@ static void choose_heartbeats(struct cluster_stage *s, int broker)
 static void remove_store(struct cluster_stage *s, int broker)
 {
     cluster_stage_configure(s, broker, "weir.remote.url", "");
+}
+
+/* What health says of pending deletions on a broker; "" if nothing. */
+static const char *pending_text(struct stage *s, int broker)
+{
+    const struct bytes text =
+        pending_deletions_describe(node_core(s->cluster.brokers[broker].node, 0), &s->scratch);
+
+    return (const char *)arena_format(&s->scratch, "%.*s%c", BYTES_ARG(text), '\0').at;
 }
 
 static struct stage *begin_archived(struct scenario_run *run, struct remote_folder_record *folder)
@@ -78,14 +89,38 @@ SCENARIO(tiering_deletion_is_acknowledged_when_the_store_knows_it, SIM_FEW_SEEDS
         SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_REQUEST_TIMED_OUT,
                        "a repeat hides the pending deletion");
     }
-    const char *failure = tiering_purge_failure(node_core(s->cluster.brokers[2].node, 0));
+    const char *text = pending_text(s, 2);
 
-    SCENARIO_CHECK((failure != NULL) == is_down, "health is wrong");
-    SCENARIO_CHECK(failure == NULL ||
-                       (strstr(failure, disables ? "tiering disabled" : "was deleted") != NULL &&
-                        strstr(failure, "changes waiting: 1") != NULL),
-                   "health says: %s", failure);
+    SCENARIO_CHECK(is_down ? strstr(text, disables ? "tiering disabled" : "was deleted") != NULL &&
+                                 strstr(text, "changes waiting: 1") != NULL
+                           : text[0] == '\0',
+                   "health says: %s", text);
+    if (is_down && !disables) {
+        script_create(s->model.client, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, 3, {0}});
+        WAIT(s, strstr(pending_text(s, 2), "an earlier topic named") != NULL);
+    }
     set_down(s, false);
+    WAIT(s, folder_count(s) == 0);
+    end(s);
+}
+
+SCENARIO(tiering_deletion_failure_ends_when_another_broker_takes_over, SIM_FEW_SEEDS)
+{
+    struct remote_folder_record folder;
+    struct stage *s = begin_archived(run, &folder);
+    const struct core *substitute = node_core(s->cluster.brokers[1].node, 0);
+
+    set_down(s, true);
+    SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_REQUEST_TIMED_OUT, "no wait");
+    power_off(s, 0);
+    WAIT(s, tiering_purge_failure(substitute) != NULL);
+    power_on(s, 0);
+    WAIT(s, tiering_purge_failure(node_core(s->cluster.brokers[0].node, 0)) != NULL);
+    set_down(s, false);
+    WAIT(s, !remote_deletion_is_pending(substitute->image, folder.topic_id));
+    run_for(s, 2 * SECOND_US);
+    SCENARIO_CHECK(tiering_purge_failure(substitute) == NULL, "health says: %s",
+                   tiering_purge_failure(substitute));
     WAIT(s, folder_count(s) == 0);
     end(s);
 }
@@ -103,8 +138,7 @@ SCENARIO(tiering_deletion_does_not_wait_without_a_store, SIM_FEW_SEEDS)
     s->cluster.bucket = NULL;
     s->cluster.starting = remove_store;
     cluster_stage_blackout(&s->cluster);
-    WAIT(s, run->seed % 4 <= 1 ||
-                tiering_purge_failure(node_core(s->cluster.brokers[0].node, 0)) != NULL);
+    WAIT(s, run->seed % 4 <= 1 || pending_text(s, 0)[0] != '\0');
     WAIT(s, tiered_alter(&s->model, TIERED_TOPIC, DISABLE) != KAFKA_NOT_CONTROLLER);
     alter(s, DISABLE);
     WAIT(s, tiered_write(&s->model, 0, 1));
