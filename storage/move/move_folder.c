@@ -266,7 +266,9 @@ enum err move_folder_remove(const struct move_folder *f)
     char path[ENV_PATH_BYTES];
 
     move_folder_path(f, path);
-    return remove_dir(f->store->env, path, true);
+    const enum err e = remove_dir(f->store->env, path, true);
+
+    return e == ERR_USAGE ? OK : e; /* a file is in the way, so the folder does not exist */
 }
 
 static void discard_work(struct store_job *j)
