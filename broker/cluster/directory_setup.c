@@ -8,6 +8,7 @@
 #include "broker/cluster/directory_setup.h"
 
 #include "base/durable_file.h"
+#include "base/err_explain.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/cluster/copy_detection.h"
@@ -464,7 +465,7 @@ enum err directories_end_recovery(struct node *n)
         d->recovery = NULL;
         if (e != OK) { /* its logs are open, and may show records that are not durable */
             return fail(e, "cannot recover %s (%s): repair it, or take it out of log.dirs", d->path,
-                        err_name(e));
+                        err_explain(e));
         }
     }
     if (n->directories != NULL && !n->repairs) {

@@ -349,8 +349,8 @@ static enum err find_strays_of(const struct store_recovery *r, const char *topic
         }
     }
     buf_deinit(&names);
-    return e == ERR_NOT_FOUND ? OK
-                              : e; /* it may just have been removed with the folder of a move */
+    /* The entry may just have been removed with the folder of a move, or be a file. */
+    return e == ERR_NOT_FOUND || e == ERR_USAGE ? OK : e;
 }
 
 enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays)

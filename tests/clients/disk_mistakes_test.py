@@ -56,6 +56,15 @@ def nesting_is_found_under_any_name(node):
         assert "among the files" in refusal(restart, node, "data", "a", "b", name), name
 
 
+def files_among_the_topics_are_ignored(node):
+    grown(node)
+    notes = [Path(node.data, name, "topics/notes.txt") for name in ("data", "a", "b")]
+    for path in notes:
+        path.write_text("keep")
+    restart(node, "data", "a", "b")
+    assert offline(node, "t") == [] and all(path.read_text() == "keep" for path in notes)
+
+
 def records_in_the_journal_are_saved(node):
     def dump():
         return [subprocess.run([CLI, "log", "dump", "--records", path], capture_output=True, text=True, timeout=WAIT_S, check=False)
@@ -173,7 +182,7 @@ def new_disks_are_confirmed_one_by_one_and_once(level, last):
 def main():
     tests = Tests()
     for test in (a_copy_refuses_the_originals_directories, nesting_is_found_under_any_name, records_in_the_journal_are_saved,
-                 records_of_a_replaced_metadata_disk_are_saved, scrubbing_continues_without_a_disk,
+                 records_of_a_replaced_metadata_disk_are_saved, scrubbing_continues_without_a_disk, files_among_the_topics_are_ignored,
                  a_hang_in_the_middle_of_startup_ends_the_process):
         with Node("node.id=1") as node:
             tests.test(test, node)
