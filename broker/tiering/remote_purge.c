@@ -249,7 +249,6 @@ static void ended(struct remote_job *j, const char *failure)
     struct folder *f = purge->current;
     struct core *c = purge->core;
 
-    purge->failure[0] = '\0';
     if (failure == NULL) {
         uint64_t due_us = tiering_next_sweep_us(c, f->seen_us, purge->begun_us);
 
@@ -298,7 +297,7 @@ static void step(struct timer *timer)
         }
         is_retrying |= f->failures > 0 && f->seen_us + hold_us <= c->now_us;
     }
-    if (!is_retrying) { /* another node has finished the failed folder, or has taken it over */
+    if (!is_retrying) { /* each failed folder has since succeeded, or another node has taken it over */
         purge->failure[0] = '\0';
     }
     if (purge->job != NULL || first == NULL) {

@@ -125,6 +125,29 @@ SCENARIO(tiering_deletion_failure_ends_when_another_broker_takes_over, SIM_FEW_S
     end(s);
 }
 
+SCENARIO(tiering_deletion_failure_outlasts_the_success_of_another, SIM_FEW_SEEDS)
+{
+    struct remote_folder_record folder;
+    struct stage *s = begin_archived(run, &folder);
+    const struct core *first = node_core(s->cluster.brokers[0].node, 0);
+    struct bucket_faults faults = BUCKET_CALM;
+
+    faults.is_read_only = true; /* so only an empty folder can be finished */
+    bucket_faults_set(s->model.bucket, faults);
+    script_create(s->model.client,
+                  &(struct script_topic){"empty", 1, {0, 1, 2}, 3, {TIERED_FOR_EVER}});
+    (void)tiered_delete(&s->model, TIERED_TOPIC);
+    (void)tiered_delete(&s->model, "empty");
+    WAIT(s, tiering_purge_failure(first) != NULL);
+    for (int i = 0; i < 1000; i++) {
+        run_for(s, SECOND_US / 20);
+        SCENARIO_CHECK(tiering_purge_failure(first) != NULL, "the failure is hidden");
+    }
+    set_down(s, false);
+    WAIT(s, folder_count(s) == 0 && tiering_purge_failure(first) == NULL);
+    end(s);
+}
+
 SCENARIO(tiering_deletion_does_not_wait_without_a_store, SIM_FEW_SEEDS)
 {
     struct remote_folder_record folder;
