@@ -3,7 +3,8 @@
  * BASE     A sender always has an equal share of a part of the receiver's memory, which it computes from the hello. In a large cluster
  *          that is BASE_BYTES_MIN. A node without PEER_RICH_BEATS has and allows only this window.
  * REQUEST  A sender wants twice what it has in flight, and at least BUSY_BYTES while records wait. Each heartbeat requests what the base
- *          lacks for that. The request falls only after HOLD_US, so a sender with bursts keeps its window.
+ *          lacks for that. The request falls only after HOLD_US, and only to the highest demand of that time, so a sender with bursts
+ *          keeps its window.
  * GRANT    The receiving node has one pool. Each echo grants at most half of what the other senders leave of it. So one busy sender can
  *          get half of the pool, and n busy senders approach 1/(n + 1) each. When a grant falls, the bytes that are still in flight
  *          are not granted to others.
@@ -100,9 +101,14 @@ void peer_extra_request(struct peer_node *n, struct peer_beat *b)
     struct peer_extra *x = &n->extra;
     uint64_t now_us = n->peers->core->now_us;
 
+    if (x->demand_bytes > 0) {
+        x->next_bytes = MAX(x->next_bytes, x->demand_bytes);
+        x->next_until_us = now_us + HOLD_US;
+    }
     if (x->demand_bytes >= x->wanted_bytes || now_us >= x->wanted_until_us) {
-        x->wanted_bytes = x->demand_bytes;
-        x->wanted_until_us = now_us + HOLD_US;
+        x->wanted_bytes = x->next_bytes;
+        x->wanted_until_us = x->next_until_us;
+        x->next_bytes = 0;
     }
     b->extra_bytes = x->wanted_bytes;
     b->used_bytes = x->used_bytes;

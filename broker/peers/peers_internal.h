@@ -85,6 +85,8 @@ struct peer_rival {
 struct peer_extra {
     uint32_t granted_bytes, wanted_bytes;
     uint64_t wanted_until_us;
+    uint32_t next_bytes; /* the highest demand since `wanted_bytes` was set, which replaces it */
+    uint64_t next_until_us;
     uint32_t demand_bytes, used_bytes; /* the highest values since the last heartbeat */
 };
 

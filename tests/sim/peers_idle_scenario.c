@@ -246,3 +246,33 @@ SCENARIO(busy_senders_share_the_memory_of_the_receiver, SIM_FEW_SEEDS)
     SCENARIO_CHECK(s->nodes[1].node->peer_granted_bytes == 0, "a grant was not returned");
     end(s);
 }
+
+/* Reports a burst from core 0 of node 0 to node 1. Returns the window that the burst had. */
+static size_t send_burst(struct peers_stage *s, size_t bytes)
+{
+    struct core *c = stage_enter(s, 0, 0);
+    struct peer_capacity capacity = {0};
+
+    SCENARIO_CHECK(peers_capacity(c, 1, &capacity), "the node is not alive");
+    (void)peers_window_used(c, 1, bytes, false);
+    stage_leave(c);
+    return capacity.window_bytes;
+}
+
+SCENARIO(a_sender_with_shrinking_bursts_keeps_its_window, SIM_FEW_SEEDS)
+{
+    enum { BURST_COUNT = 20, STEP_BYTES = 1024 };
+    struct peers_stage *s = begin(run, false);
+    const size_t base = send_burst(s, 0);
+
+    (void)send_burst(s, base);
+    for (size_t i = 1; i <= BURST_COUNT; i++) {
+        sim_run_for(s->sim, 700 * US_PER_MS);
+        size_t window = send_burst(s, base - i * STEP_BYTES);
+
+        SCENARIO_CHECK(window > base, "burst %zu had only the base window", i);
+    }
+    sim_run_for(s->sim, 6 * US_PER_S);
+    SCENARIO_CHECK(s->nodes[1].node->peer_granted_bytes == 0, "a grant was not returned");
+    end(s);
+}
