@@ -537,6 +537,8 @@ void raft_view(const struct raft *r, struct raft_view *out);
 
 /* The configuration in force: the newest in the log, committed or not (paper section 6). */
 void raft_configuration_get(const struct raft *r, struct raft_configuration *out);
+/* The newest configuration that this replica knows to be committed. */
+void raft_configuration_get_committed(const struct raft *r, struct raft_configuration *out);
 
 enum raft_peer_state { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOTTING };
 

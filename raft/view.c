@@ -39,6 +39,11 @@ void raft_configuration_get(const struct raft *r, struct raft_configuration *out
     raft_configuration_of(r, LATEST, out);
 }
 
+void raft_configuration_get_committed(const struct raft *r, struct raft_configuration *out)
+{
+    raft_configuration_of(r, PREVIOUS, out);
+}
+
 bool raft_peer_get(const struct raft *r, uint32_t at, struct raft_peer_view *out)
 {
     for (uint32_t i = 0; i < r->peer_count; i++) {

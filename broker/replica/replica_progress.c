@@ -7,6 +7,7 @@
 
 #include "broker/core/node.h"
 #include "broker/replica/raft_group_internal.h"
+#include "raft/configuration.h"
 
 static struct replica_progress own(const struct replica *r, uint64_t id)
 {
@@ -31,9 +32,19 @@ static bool end_is_known(const struct raft_group *g, const struct raft_peer_view
            !(p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id)));
 }
 
+/* True if the replica is a voter in `committed`; if that is a joint configuration, in its old voter set. */
+static bool is_settled_voter(const struct raft_configuration *committed, uint64_t id)
+{
+    const int at = raft_configuration_find(committed, id);
+    const uint8_t role = raft_configuration_joint(committed) ? RAFT_OUTGOING : RAFT_VOTER;
+
+    return at >= 0 && (committed->members[at].roles & role) != 0;
+}
+
 int replica_progress(const struct replica *r, struct replica_progress out[REPLICA_COUNT_MAX])
 {
     const struct raft_group *g = r->group;
+    struct raft_configuration committed;
     struct raft_peer_view peer;
     int count = 1;
 
@@ -42,14 +53,18 @@ int replica_progress(const struct replica *r, struct replica_progress out[REPLIC
     }
     out[0] =
         own(r, g == NULL ? replica_id_make(r->core->node->broker_id, 0) : g->config.replica_id);
-    for (uint32_t at = 0; g != NULL && g->raft != NULL && count < REPLICA_COUNT_MAX &&
-                          raft_peer_get(g->raft, at, &peer);
-         at++) {
-        if (peer.roles !=
-            0) { /* a peer without roles has been removed, and only waits to learn that */
+    if (g == NULL || g->raft == NULL) {
+        return count;
+    }
+    raft_configuration_get_committed(g->raft, &committed);
+    for (uint32_t at = 0; count < REPLICA_COUNT_MAX && raft_peer_get(g->raft, at, &peer); at++) {
+        const bool is_voter = is_settled_voter(&committed, peer.replica_id);
+
+        /* A peer without roles has been removed, and only waits to learn that. */
+        if (peer.roles != 0 || is_voter) {
             out[count++] = (struct replica_progress){
                 .id = peer.replica_id,
-                .voter = (peer.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0,
+                .voter = is_voter,
                 .end = end_is_known(g, &peer) ? plog_offset_at(r->log, peer.match) : -1,
                 .last_response_ms = wall_ms(g, peer.heard_at_ms),
                 .caught_up_ms = wall_ms(g, peer.caught_up_at_ms)};

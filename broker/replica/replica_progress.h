@@ -8,7 +8,8 @@
 
 struct replica_progress {
     uint64_t id; /* replica_id.h */
-    /* The replica is a voter, or was a voter before the membership change in progress. */
+    /* During a membership change the old voters are reported, until its last entry is committed. Until then a failover can need them,
+     * and operators use this field to decide when a node may stop. The leader is always a voter. */
     bool voter;
     int64_t end; /* the replica's log end offset, or -1 if not known yet */
     /* Wall-clock times of the replica's last response, and of when it was last caught up. -1 if that has not happened under this leader. */
