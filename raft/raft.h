@@ -537,8 +537,9 @@ void raft_view(const struct raft *r, struct raft_view *out);
 
 /* The configuration in force: the newest in the log, committed or not (paper section 6). */
 void raft_configuration_get(const struct raft *r, struct raft_configuration *out);
-/* The newest configuration that this replica knows to be committed. */
-void raft_configuration_get_committed(const struct raft *r, struct raft_configuration *out);
+/* The voters before the membership change in progress, or the current ones if there is none. A change is in progress until its last
+ * entry is committed, because until then an election can need a majority of these. */
+void raft_settled_voters_get(const struct raft *r, struct raft_configuration *out);
 
 enum raft_peer_state { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOTTING };
 

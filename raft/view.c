@@ -39,9 +39,20 @@ void raft_configuration_get(const struct raft *r, struct raft_configuration *out
     raft_configuration_of(r, LATEST, out);
 }
 
-void raft_configuration_get_committed(const struct raft *r, struct raft_configuration *out)
+void raft_settled_voters_get(const struct raft *r, struct raft_configuration *out)
 {
-    raft_configuration_of(r, PREVIOUS, out);
+    struct raft_configuration committed;
+
+    raft_configuration_of(r, PREVIOUS, &committed);
+    const uint8_t role = raft_configuration_joint(&committed) ? RAFT_OUTGOING : RAFT_VOTER;
+
+    out->count = 0;
+    for (uint32_t i = 0; i < committed.count; i++) {
+        if ((committed.members[i].roles & role) != 0) {
+            out->members[out->count] = committed.members[i];
+            out->members[out->count++].roles = RAFT_VOTER;
+        }
+    }
 }
 
 bool raft_peer_get(const struct raft *r, uint32_t at, struct raft_peer_view *out)

@@ -5,10 +5,13 @@
  * IN SYNC  A voter is in sync if it recently had the leader's whole log, its disk keeps up, its node is alive, and it has
  *          responded since that node last connected. The last rule matters for idle partitions: a node may come back with an
  *          empty disk, and then the position that its old replica reported is wrong.
+ * REPLACED The replica on such a disk is in sync only once it has replaced the old one for good. Before that, the loss of one more
+ *          replica can leave the old voters without a majority.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_id.h"
+#include "raft/configuration.h"
 
 enum { KEEPS_UP_MS = 2000 };
 
@@ -38,10 +41,37 @@ bool raft_group_peer_keeps_up(const struct raft_group *g, const struct raft_peer
     return keeps_up(g, p, &(struct replica_lag){.ms = KEEPS_UP_MS});
 }
 
+/* True if the replica is not among `voters`, but another replica of its node is. */
+static bool is_replacing(const struct raft_configuration *voters, uint64_t id)
+{
+    for (uint32_t i = 0; i < voters->count; i++) {
+        if (replica_node(voters->members[i].replica_id) == replica_node(id)) {
+            return raft_configuration_find(voters, id) < 0;
+        }
+    }
+    return false;
+}
+
+/* Removes the followers that are still replacing a voter. The leader is first, and stays. */
+static void remove_replacing(const struct raft_group *g, struct replica_sync *sync)
+{
+    struct raft_configuration voters;
+    int kept = 1;
+
+    raft_settled_voters_get(g->raft, &voters);
+    for (int i = 1; i < sync->in_sync; i++) {
+        if (!is_replacing(&voters, sync->ids[i])) {
+            sync->ids[kept++] = sync->ids[i];
+        }
+    }
+    sync->in_sync = kept;
+}
+
 void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,
                         struct replica_sync *out)
 {
     struct raft_peer_view p;
+    bool has_non_voter = false;
 
     *out = (struct replica_sync){.is_quiesced = g->is_quiesced};
     if (g->raft == NULL) {
@@ -53,6 +83,10 @@ void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *la
             ASSERT(out->in_sync < REPLICA_COUNT_MAX);
             out->ids[out->in_sync++] = p.replica_id;
         }
+        has_non_voter = has_non_voter || (p.roles & RAFT_VOTER) == 0;
+    }
+    if (has_non_voter) {
+        remove_replacing(g, out);
     }
 }
 

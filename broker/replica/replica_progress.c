@@ -32,19 +32,10 @@ static bool end_is_known(const struct raft_group *g, const struct raft_peer_view
            !(p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id)));
 }
 
-/* True if the replica is a voter in `committed`; if that is a joint configuration, in its old voter set. */
-static bool is_settled_voter(const struct raft_configuration *committed, uint64_t id)
-{
-    const int at = raft_configuration_find(committed, id);
-    const uint8_t role = raft_configuration_joint(committed) ? RAFT_OUTGOING : RAFT_VOTER;
-
-    return at >= 0 && (committed->members[at].roles & role) != 0;
-}
-
 int replica_progress(const struct replica *r, struct replica_progress out[REPLICA_COUNT_MAX])
 {
     const struct raft_group *g = r->group;
-    struct raft_configuration committed;
+    struct raft_configuration voters;
     struct raft_peer_view peer;
     int count = 1;
 
@@ -56,9 +47,9 @@ int replica_progress(const struct replica *r, struct replica_progress out[REPLIC
     if (g == NULL || g->raft == NULL) {
         return count;
     }
-    raft_configuration_get_committed(g->raft, &committed);
+    raft_settled_voters_get(g->raft, &voters);
     for (uint32_t at = 0; count < REPLICA_COUNT_MAX && raft_peer_get(g->raft, at, &peer); at++) {
-        const bool is_voter = is_settled_voter(&committed, peer.replica_id);
+        const bool is_voter = raft_configuration_find(&voters, peer.replica_id) >= 0;
 
         /* A peer without roles has been removed, and only waits to learn that. */
         if (peer.roles != 0 || is_voter) {

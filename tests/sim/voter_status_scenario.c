@@ -1,13 +1,16 @@
-/* tests/sim/voter_status_scenario.c: an operator stops a node as soon as the quorum's status allows it.
+/* tests/sim/voter_status_scenario.c: an operator stops a node as soon as the status of a quorum allows it.
  *
  * CHECKED  Once the controller lists three live voters, the quorum survives the controller's loss. This holds after an empty disk has
- *          replaced a voter, and after a third voter has joined.
+ *          replaced a voter, and after a third voter has joined. Likewise, a partition survives its leader's loss once the replica
+ *          on an empty disk is in sync.
  */
 #include "tests/sim/copies_stage.h"
 
 #include "base/log.h"
 #include "broker/config/config.h"
 #include "broker/metadata/metadata_internal.h"
+#include "broker/partition/partition.h"
+#include "broker/replica/replica_id.h"
 #include "broker/replica/replica_progress.h"
 #include "tools/cli/cli.h"
 
@@ -117,6 +120,85 @@ SCENARIO(the_controller_may_stop_once_a_third_voter_is_listed, SIM_FEW_SEEDS)
     set_roles(&s.home, LAST, "broker,controller");
     start_and_crash_controller(&s, LAST);
     expect_success(&s, "config set log.retention.ms=8d");
+    copies_end(&s);
+    log_level_set(level);
+}
+
+/* Returns a partition that the node leads and that `matches` accepts, or NULL. */
+static const struct partition *find_led(struct node *n,
+                                        bool (*matches)(const struct partition *, const void *),
+                                        const void *context)
+{
+    for (int i = 0; n != NULL && i < n->core_count; i++) {
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
+        {
+            const struct partition *p = CONTAINER_OF(link, struct partition, link);
+
+            if (p->replica.role.serving && matches(p, context)) {
+                return p;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Runs until some node leads a partition that `matches` accepts. */
+static const struct partition *await_led(struct site *t,
+                                         bool (*matches)(const struct partition *, const void *),
+                                         const void *context, const char *otherwise)
+{
+    for (int waited_us = 0;; waited_us += POLL_US) {
+        for (int i = 0; i < SITE_NODES; i++) {
+            const struct partition *p = find_led(t->at[i].node, matches, context);
+
+            if (p != NULL) {
+                return p;
+            }
+        }
+        SCENARIO_CHECK(waited_us < PATIENCE_US, "%s", otherwise);
+        sim_run_for(t->stage->run->sim, POLL_US);
+    }
+}
+
+static bool has_last_in_sync(const struct partition *p, const void *context)
+{
+    struct replica_sync sync;
+
+    (void)context;
+    replica_sync(&p->replica, (struct replica_lag){.ms = 1000}, &sync);
+    for (int i = 0; i < sync.in_sync; i++) {
+        if (replica_node(sync.ids[i]) == LAST) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_key(const struct partition *p, const void *context)
+{
+    const struct plog_key *key = context;
+
+    return uuid_equal(p->key.topic_id, key->topic_id) && p->key.partition == key->partition;
+}
+
+SCENARIO(a_leader_may_stop_once_an_emptied_replica_is_in_sync, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct copies_stage s = {.run = run};
+
+    log_level_set(LOG_OFF);
+    copies_begin(&s);
+    copies_write(&s);
+    copies_stop_writers(&s);
+    site_wipe(&s.home, LAST);
+    copies_run(&s, 3 * SECOND_US);
+    site_start(&s.home, LAST);
+    const struct partition *p =
+        await_led(&s.home, has_last_in_sync, NULL, "no replica on the empty disk is in sync");
+    const struct plog_key key = p->key;
+
+    site_crash(&s.home, p->core->node->broker_id);
+    (void)await_led(&s.home, has_key, &key, "the partition has no leader");
     copies_end(&s);
     log_level_set(level);
 }
