@@ -250,6 +250,19 @@ void trims_refuse(struct partition *p, enum kafka_error error)
     trim_finish_all(p, error);
 }
 
+void trims_release(struct core *c)
+{
+    map_for_each(&c->partitions.by_key, link)
+    {
+        struct list *waiting = &CONTAINER_OF(link, struct partition, link)->trims_waiting;
+
+        while (!list_empty(waiting)) {
+            timer_wheel_cancel(&c->timers,
+                               &CONTAINER_OF(list_take(waiting), struct trim, link)->timer);
+        }
+    }
+}
+
 void trim_submit(struct request *rq, struct trim *t)
 {
     t->rq = rq;

@@ -43,3 +43,5 @@ void trims_advance(struct partition *p, enum err e);
 void trims_record_start(struct partition *p);
 /* Fails all waiting trims. Called when the partition is deleted or this replica loses leadership. */
 void trims_refuse(struct partition *p, enum kafka_error error);
+/* Teardown: forgets the core's waiting trims without finishing them. Must run before their requests are freed. */
+void trims_release(struct core *c);

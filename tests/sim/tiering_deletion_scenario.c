@@ -70,6 +70,22 @@ SCENARIO(tiering_trim_waits_for_the_folder_of_disabled_tiering, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* The waiting trim's memory belongs to its request, which the teardown frees first. The sanitizer finds a use after that. */
+SCENARIO(tiering_trim_may_still_wait_when_its_node_is_torn_down, SIM_FEW_SEEDS)
+{
+    struct remote_folder_record folder;
+    struct stage *s = begin_archived(run, &folder);
+
+    set_down(s, true);
+    s->model.awaits_trims = false;
+    SCENARIO_CHECK(tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_NETWORK_EXCEPTION,
+                   "the trim does not wait for the store");
+    cluster_stage_blackout(&s->cluster);
+    set_down(s, false);
+    WAIT(s, tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_NONE);
+    end(s);
+}
+
 SCENARIO(tiering_deletion_is_acknowledged_when_the_store_knows_it, SIM_FEW_SEEDS)
 {
     const bool is_down = run->seed % 8 > 3, disables = run->seed % 4 > 1;
