@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import time
 
-from node import CLI, WAIT_S
+from node import CLI, WAIT_S, until
 
 OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, DENIED, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 7, 130
 RETRY_S = 0.2
@@ -46,6 +46,14 @@ def retry(at, *arguments, **how):
 
 def rows(at, *arguments, **how):
     return json.loads(weir(at, *arguments, "-o", "json", **how)[0])
+
+
+def first_partition(at, topic):
+    """Describes partition 0 once it has a leader. Brokers create internal topics in the background, so this also waits for the topic."""
+    def describe():
+        partition = json.loads(retry(at, "topic", "describe", topic, "-o", "json"))[0]["partitions"][0]
+        return partition["leader"] not in (None, -1) and partition
+    return until(describe, f"a leader of {topic}")
 
 
 class Running:

@@ -4,7 +4,7 @@ import contextlib
 import re
 import tempfile
 
-from cli import REFUSED, attempt, retry, rows, weir
+from cli import REFUSED, attempt, first_partition, retry, weir
 from controllers_test import SeparateRoles
 from failover_checks_test import FAILOVER, PLAIN, ask, await_round, link, offsets
 from links import SMALL, small_node
@@ -37,11 +37,11 @@ def outage():
         create_queue(east, "early-workers")
         link(west, east, *PLAIN, "--replicas", "1")
         await_round(east, west, "stored")
-        leader = rows(west.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"]
+        leader = first_partition(west.at, "__consumer_offsets")["leader"]
         other, coordinator = sorted(west.brokers, key=lambda broker: broker.number == leader)
         until(lambda: offsets(coordinator, "early") == {0: 2, 1: 2})
         await_round(east, west, "known")
-        until(lambda: len(rows(west.at, "topic", "describe", "__share_group_state")[0]["partitions"][0]["isr"]) == 2)
+        until(lambda: len(first_partition(west.at, "__share_group_state")["isr"]) == 2)
         other.stop()
         until(lambda: "have a leader" in notes(coordinator))
         yield east, coordinator, other

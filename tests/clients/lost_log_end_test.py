@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ask import Client, patiently
 from batch import batch, crc32c, record
-from cli import Running, attempt, command, rows, weir
+from cli import Running, attempt, command, first_partition, weir
 from cluster import Cluster, create, kill, on_leader
 from lost_disks_test import create_on, is_reassigning, reassign
 from metrics import numbers
@@ -219,7 +219,7 @@ def a_lost_end_commits_no_aborted_offset():
         on_leader(cluster, lambda client: client.coordinator("exact"))
         producer.commit_offset("exact", "t", 0, 1)
         finish(producer, False)
-        node = cluster.members[rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"] - 1]
+        node = cluster.members[first_partition(cluster.at, "__consumer_offsets")["leader"] - 1]
         lose_last_marker(node, "__consumer_offsets")
         assert refused(repeat, producer.commit_offset, "exact", "t", 1, 1) == "INVALID_TXN_STATE"
         finish(producer, False)

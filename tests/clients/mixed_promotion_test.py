@@ -9,7 +9,7 @@ import subprocess
 
 from acl_cluster import AUTHORIZER
 from ask import Client, api
-from cli import PARTLY, REFUSED, retry, rows, weir
+from cli import PARTLY, REFUSED, first_partition, retry, rows, weir
 from cluster import Cluster
 from controllers_test import SeparateRoles
 from failover_checks_test import (
@@ -213,7 +213,7 @@ def an_unavailable_coordinator_stops_a_failover_and_a_deletion():
     with small_node() as east, Cluster(LAST).set(*SMALL, "offsets.topic.replication.factor=1") as west:
         leave_uncommitted(east)
         link(west, east, "--replicas", "3")
-        coordinator = west.members[rows(west.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"] - 1]
+        coordinator = west.members[first_partition(west.at, "__consumer_offsets")["leader"] - 1]
         coordinator.stop()
         assert "nothing was changed" in refusal(west, *FAILOVER, "--timeout", "3")
         retry(west.at, *FAILOVER, "--force")

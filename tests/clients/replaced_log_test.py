@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ask import Client, patiently
 from batch import batch, record
-from cli import retry, rows, weir
+from cli import first_partition, retry, rows, weir
 from cluster import Cluster, create, kill_nodes, on_leader, wait_for_replicas
 from links import small_node, values
 from lost_disks_test import PARTITIONS, create_on, is_reassigning, reassign
@@ -344,7 +344,7 @@ def lost_queue_state_skips_no_job(loses_disk):
         create(cluster, "jobs")
         work("jobs", "--idle-timeout", "1s")
         write(cluster, "jobs", b"waiting")
-        node = cluster.members[rows(cluster.at, "topic", "describe", "__share_group_state")[0]["partitions"][0]["leader"] - 1]
+        node = cluster.members[first_partition(cluster.at, "__share_group_state")["leader"] - 1]
         for member in cluster.members:
             member.stop()
         shutil.rmtree(node.data if loses_disk else folder(node, "__share_group_state"))
@@ -397,7 +397,7 @@ def a_fetch_of_all_offsets_withholds_only_doubtful_ones():
     with Cluster().set("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1") as cluster:
         create(cluster, "empty")
         seek_to_end(cluster, "empty")
-        leader = rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"]
+        leader = first_partition(cluster.at, "__consumer_offsets")["leader"]
         coordinator = cluster.members[leader - 1]
         create_on(coordinator, [leader % 3 + 1])
         write(cluster, "t", b"value")

@@ -5,7 +5,7 @@ import pathlib
 import time
 
 from ask import Client
-from cli import REFUSED, retry, rows, weir
+from cli import REFUSED, first_partition, retry, weir
 from cluster import Cluster
 from failover_checks_test import FAILOVER, await_groups, await_round, link, restart
 from first_offsets_test import DELETE
@@ -136,7 +136,7 @@ def each_partition_has_an_error_while_a_leader_or_the_coordinator_is_missing():
         retry(cluster.at, "topic", "create", "orders", "-p", "3", "-r", "1", "-c", FOREVER)
         assert errors(cluster.members[0]) == ["NOT_COORDINATOR"], "no commit can exist yet, so the response is Kafka's"
         retry(cluster.at, "group", "seek", "stopped", "--topic", "orders", "--to", "end", "--yes")
-        leader = rows(cluster.at, "topic", "describe", "__consumer_offsets")[0]["partitions"][0]["leader"]
+        leader = first_partition(cluster.at, "__consumer_offsets")["leader"]
         coordinator, other = cluster.members[leader - 1], cluster.members[leader % 3]
         until(lambda: errors(other) == ["NOT_COORDINATOR"] * 4)
         join(coordinator, "orders")
