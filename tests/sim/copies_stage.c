@@ -19,6 +19,7 @@ enum {
     STEP_US = 100 * 1000,
     PATIENCE_STEPS = 500,
     CRASH_POINTS = 20,
+    COMMAND_ATTEMPTS_MAX = 20,
     TEXT_BYTES = 300
 };
 
@@ -150,6 +151,27 @@ void site_await_refusal(struct site *t, int node, const char *reason)
 }
 
 /* ---- the operator ---- */
+
+struct command_result copies_command(struct copies_stage *s, const char *line, uint32_t dies_at)
+{
+    const struct command how = {.machine = s->shell, .arena = s->run->arena, .dies_at = dies_at};
+
+    return command_run(&how, "%s -b 10.0.0.1,10.0.0.2", line);
+}
+
+void copies_expect(struct copies_stage *s, const char *line, int status, const char *message)
+{
+    for (int i = 0;; i++) {
+        const struct command_result r = copies_command(s, line, 0);
+
+        if (r.status == status && strstr(r.err, message) != NULL) {
+            return;
+        }
+        SCENARIO_CHECK(i < COMMAND_ATTEMPTS_MAX, "%s exits with status %d: %s", line, r.status,
+                       r.err);
+        copies_run(s, SECOND_US);
+    }
+}
 
 static bool all_have_joined(const struct site *t)
 {
@@ -301,6 +323,11 @@ static void set(struct config *c, const char *key, const char *value)
 {
     SCENARIO_CHECK(config_set(c, bytes_of(key), bytes_of(value), CONFIG_FROM_SET) == OK, "%s: %s",
                    key, err_crumb());
+}
+
+void site_set_node(struct site *t, int node, const char *key, const char *value)
+{
+    set(t->at[node].config, key, value);
 }
 
 void site_set(struct site *t, const char *key, const char *value)

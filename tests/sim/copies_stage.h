@@ -40,6 +40,10 @@ void copies_end(struct copies_stage *s);
 /* Runs the world, and restarts the nodes that ask for it. */
 void copies_run(struct copies_stage *s, uint64_t us);
 uint64_t copies_below(struct copies_stage *s, uint64_t below);
+/* Runs a command against `home`. It is killed at request number `dies_at`, unless that is 0. */
+struct command_result copies_command(struct copies_stage *s, const char *line, uint32_t dies_at);
+/* Repeats the command until it exits with this status and its standard error contains `message`. */
+void copies_expect(struct copies_stage *s, const char *line, int status, const char *message);
 /* Starts a writer for each partition at `home`, unless they run, and waits until each has written some more. */
 void copies_write(struct copies_stage *s);
 /* Stops the writers, and checks that the site serves what they wrote: all of it, or up to `ends`. */
@@ -49,6 +53,8 @@ void copies_stop_writers(struct copies_stage *s);
 void copies_back_up(struct copies_stage *s, int node, bool is_snapshot);
 
 void site_set(struct site *t, const char *key, const char *value);
+/* Changes a setting of one stopped node. */
+void site_set_node(struct site *t, int node, const char *key, const char *value);
 void site_start(struct site *t, int node);
 void site_start_all(struct site *t);
 void site_stop(struct site *t, int node);

@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "broker/calls/broker_call.h"
-#include "broker/config/config.h"
 #include "broker/image/image.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_internal.h"
@@ -22,31 +21,10 @@
 enum { LOST = 2, SUBSTITUTE = 3, KILLS = 3, REQUESTS = 60, ATTEMPTS_MAX = 20, STRANGER = 9 };
 enum { JOINING_US = 15 * SECOND_US };
 
-static struct command_result weir(struct copies_stage *s, const char *line, uint32_t dies_at)
-{
-    const struct command how = {.machine = s->shell, .arena = s->run->arena, .dies_at = dies_at};
-
-    return command_run(&how, "%s -b 10.0.0.1,10.0.0.2", line);
-}
-
-/* Repeats the command until it exits with this status and prints `message`. */
-static void expect(struct copies_stage *s, const char *line, int status, const char *message)
-{
-    for (int i = 0;; i++) {
-        const struct command_result r = weir(s, line, 0);
-
-        if (r.status == status && strstr(r.err, message) != NULL) {
-            return;
-        }
-        SCENARIO_CHECK(i < ATTEMPTS_MAX, "%s exits with status %d: %s", line, r.status, r.err);
-        copies_run(s, SECOND_US);
-    }
-}
-
 static void lose_voter(struct copies_stage *s)
 {
     copies_write(s);
-    expect(s, "cluster replace 2 --yes", CLI_REFUSED, "shows it as down");
+    copies_expect(s, "cluster replace 2 --yes", CLI_REFUSED, "shows it as down");
     site_crash(&s->home, LOST);
     (void)site_await_health(&s->home, "weir cluster replace 2");
 }
@@ -54,9 +32,7 @@ static void lose_voter(struct copies_stage *s)
 static void change_roles(struct site *t, const char *roles)
 {
     site_stop(t, SUBSTITUTE);
-    SCENARIO_CHECK(config_set(t->at[SUBSTITUTE].config, BYTES("process.roles"), bytes_of(roles),
-                              CONFIG_FROM_SET) == OK,
-                   "%s", err_crumb());
+    site_set_node(t, SUBSTITUTE, "process.roles", roles);
     site_start(t, SUBSTITUTE);
 }
 
@@ -70,10 +46,10 @@ static void restart_with_roles(struct site *t, const char *roles)
 static void elect_substitute(struct copies_stage *s)
 {
     site_crash(&s->home, 1);
-    expect(s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(s, "config set log.retention.ms=9d", CLI_OK, "");
     site_crash(&s->home, 0);
     site_start(&s->home, 1);
-    expect(s, "config set log.retention.ms=8d", CLI_OK, "");
+    copies_expect(s, "config set log.retention.ms=8d", CLI_OK, "");
     SCENARIO_CHECK(metadata_decides(node_core(s->home.at[SUBSTITUTE].node, 0)),
                    "the substitute is not the controller");
     site_start(&s->home, 0);
@@ -88,11 +64,12 @@ SCENARIO(one_command_replaces_a_lost_voter, SIM_FEW_SEEDS)
     log_level_set(LOG_OFF);
     copies_begin(&s);
     lose_voter(&s);
-    expect(&s, "cluster replace 2 --dry-run", CLI_OK, "would pass");
+    copies_expect(&s, "cluster replace 2 --dry-run", CLI_OK, "would pass");
     for (int i = 0; i < KILLS; i++) {
-        (void)weir(&s, "cluster replace 2 --yes", 1 + (uint32_t)copies_below(&s, REQUESTS));
+        (void)copies_command(&s, "cluster replace 2 --yes",
+                             1 + (uint32_t)copies_below(&s, REQUESTS));
     }
-    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    copies_expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
     (void)site_await_health(&s.home, NULL);
     elect_substitute(&s);
     site_wipe(&s.home, 0);
@@ -112,9 +89,9 @@ SCENARIO(two_voters_are_reported_until_a_broker_gets_the_controller_role, SIM_FE
     copies_begin(&s);
     restart_with_roles(&s.home, "broker");
     lose_voter(&s);
-    expect(&s, "cluster replace 2 --yes", CLI_REFUSED, "no node has taken its vote");
-    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
-    expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
+    copies_expect(&s, "cluster replace 2 --yes", CLI_REFUSED, "no node has taken its vote");
+    copies_expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    copies_expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
     (void)site_await_health(&s.home, "only two voters");
     restart_with_roles(&s.home, "broker,controller");
     copies_check_records(&s.home, NULL);
@@ -135,8 +112,8 @@ SCENARIO(a_node_that_joined_and_was_removed_leaves_the_quorum, SIM_FEW_SEEDS)
     site_start(&s.home, SUBSTITUTE);
     (void)site_await_health(&s.home, NULL);
     site_crash(&s.home, SUBSTITUTE);
-    expect(&s, "cluster replace 3 --yes", CLI_OK, "node 3 unregistered");
-    expect(&s, "cluster replace 3 --yes", CLI_OK, "nothing to replace");
+    copies_expect(&s, "cluster replace 3 --yes", CLI_OK, "node 3 unregistered");
+    copies_expect(&s, "cluster replace 3 --yes", CLI_OK, "nothing to replace");
     site_start(&s.home, SUBSTITUTE);
     (void)site_await_health(&s.home, NULL);
     copies_check_records(&s.home, NULL);
@@ -178,8 +155,8 @@ SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
     log_level_set(LOG_OFF);
     copies_begin(&s);
     request_join_and_die(&s.home);
-    expect(&s, "cluster replace 9 --yes", CLI_REFUSED, "is not registered");
-    expect(&s, "cluster replace 9 --yes", CLI_OK, "nothing to replace");
+    copies_expect(&s, "cluster replace 9 --yes", CLI_REFUSED, "is not registered");
+    copies_expect(&s, "cluster replace 9 --yes", CLI_OK, "nothing to replace");
     copies_end(&s);
     log_level_set(level);
 }
@@ -188,9 +165,7 @@ SCENARIO(a_node_that_dies_before_it_registers_leaves_the_quorum, SIM_FEW_SEEDS)
 static void return_without_host(struct copies_stage *s)
 {
     site_wipe(&s->home, LOST);
-    SCENARIO_CHECK(config_set(s->home.at[LOST].config, BYTES("advertised.listeners"),
-                              BYTES("PLAINTEXT://:9092"), CONFIG_FROM_SET) == OK,
-                   "%s", err_crumb());
+    site_set_node(&s->home, LOST, "advertised.listeners", "PLAINTEXT://:9092");
     site_start(&s->home, LOST);
     copies_run(s, JOINING_US);
 }
@@ -213,11 +188,11 @@ SCENARIO(an_unregistered_node_does_not_take_its_vote_back, SIM_FEW_SEEDS)
     log_level_set(LOG_OFF);
     copies_begin(&s);
     lose_voter(&s);
-    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    copies_expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
     return_unregistered(&s);
     site_crash(&s.home, LOST);
     site_crash(&s.home, 1);
-    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }
@@ -231,13 +206,13 @@ SCENARIO(an_unregistered_node_does_not_keep_the_vote_from_a_substitute, SIM_FEW_
     copies_begin(&s);
     restart_with_roles(&s.home, "broker");
     lose_voter(&s);
-    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
-    expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
+    copies_expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    copies_expect(&s, "cluster remove 2", CLI_OK, "does not survive a failure");
     return_unregistered(&s);
     change_roles(&s.home, "broker,controller");
     copies_run(&s, JOINING_US);
     site_crash(&s.home, 1);
-    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }
@@ -279,14 +254,14 @@ SCENARIO(an_unregistered_node_loses_its_vote_although_it_runs, SIM_FEW_SEEDS)
     log_level_set(LOG_OFF);
     copies_begin(&s);
     restart_with_roles(&s.home, "broker");
-    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    copies_expect(&s, "cluster drain 2 --yes", CLI_OK, "");
     return_without_host(&s);
     unregister(&s, LOST);
     change_roles(&s.home, "broker,controller");
     copies_run(&s, JOINING_US);
     site_crash(&s.home, LOST);
     site_crash(&s.home, 1);
-    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }
@@ -331,7 +306,7 @@ static void strand_voter(struct copies_stage *s, bool is_controller)
     struct site *t = &s->home;
 
     site_crash(t, SUBSTITUTE);
-    expect(s, "cluster replace 3 --yes", CLI_OK, "node 3 unregistered");
+    copies_expect(s, "cluster replace 3 --yes", CLI_OK, "node 3 unregistered");
     site_crash(t, 1);
     copies_run(s, JOINING_US);
     for (int i = 0; (controller_of(t) == LOST) != is_controller; i++) {
@@ -361,7 +336,7 @@ SCENARIO(an_unregistered_voter_that_is_needed_does_not_block_a_new_node, SIM_FEW
     SCENARIO_CHECK(image_broker_find(node_core(s.home.at[0].node, 0)->image, SUBSTITUTE) != NULL,
                    "the new node has not joined");
     site_crash(&s.home, LOST); /* it has lost its vote */
-    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }
@@ -375,7 +350,7 @@ SCENARIO(an_unregistered_substitute_is_reached_until_it_leaves_the_quorum, SIM_F
     log_level_set(LOG_OFF);
     copies_begin(&s);
     lose_voter(&s);
-    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    copies_expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
     site_crash(&s.home, 1);
     copies_run(&s, JOINING_US);
     s.home.at[SUBSTITUTE].node->endpoints.advertised[0].host = BYTES("");
@@ -385,7 +360,7 @@ SCENARIO(an_unregistered_substitute_is_reached_until_it_leaves_the_quorum, SIM_F
     site_crash(&s.home, SUBSTITUTE);
     site_start(&s.home, 0);
     site_start(&s.home, SUBSTITUTE);
-    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     site_start(&s.home, 1);
     (void)site_await_health(&s.home, NULL);
     site_crash(&s.home, SUBSTITUTE);
@@ -406,7 +381,7 @@ SCENARIO(an_unregistered_node_does_not_delay_the_clients_of_a_restarted_one, SIM
     log_level_set(LOG_OFF);
     copies_begin(&s);
     lose_voter(&s);
-    expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
+    copies_expect(&s, "cluster replace 2 --yes", CLI_OK, "nothing to replace");
     return_unregistered(&s);
     site_stop(&s.home, 0);
     site_start(&s.home, 0);
@@ -428,15 +403,15 @@ SCENARIO(an_unregistered_node_does_not_count_towards_three_voters, SIM_FEW_SEEDS
     log_level_set(LOG_OFF);
     copies_begin(&s);
     site_crash(&s.home, SUBSTITUTE);
-    expect(&s, "cluster drain 3 --yes", CLI_OK, "");
-    expect(&s, "cluster remove 3", CLI_OK, "unregistered");
-    expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    copies_expect(&s, "cluster drain 3 --yes", CLI_OK, "");
+    copies_expect(&s, "cluster remove 3", CLI_OK, "unregistered");
+    copies_expect(&s, "cluster drain 2 --yes", CLI_OK, "");
     request_join_and_die(&s.home);
     site_stop(&s.home, LOST);
-    expect(&s, "cluster remove 2", CLI_OK, "unregistered");
+    copies_expect(&s, "cluster remove 2", CLI_OK, "unregistered");
     copies_run(&s, SECOND_US);
     site_crash(&s.home, metadata_decides(node_core(s.home.at[0].node, 0)) ? 1 : 0);
-    expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }

@@ -7,14 +7,13 @@
 #include "tests/sim/copies_stage.h"
 
 #include "base/log.h"
-#include "broker/config/config.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/partition/partition.h"
 #include "broker/replica/replica_id.h"
 #include "broker/replica/replica_progress.h"
 #include "tools/cli/cli.h"
 
-enum { POLL_US = 50, PATIENCE_US = 30 * SECOND_US, ATTEMPTS_MAX = 10, LAST = SITE_NODES - 1 };
+enum { POLL_US = 50, PATIENCE_US = 30 * SECOND_US, LAST = SITE_NODES - 1 };
 
 /* Returns the controller's node id, or -1. */
 static int find_controller(const struct site *t)
@@ -62,21 +61,6 @@ static void start_and_crash_controller(struct copies_stage *s, int node)
     site_crash(t, controller);
 }
 
-static void expect_success(struct copies_stage *s, const char *line)
-{
-    const struct command how = {.machine = s->shell, .arena = s->run->arena};
-
-    for (int i = 0;; i++) {
-        const struct command_result r = command_run(&how, "%s -b 10.0.0.1,10.0.0.2", line);
-
-        if (r.status == CLI_OK) {
-            return;
-        }
-        SCENARIO_CHECK(i < ATTEMPTS_MAX, "%s exits with status %d: %s", line, r.status, r.err);
-        copies_run(s, SECOND_US);
-    }
-}
-
 SCENARIO(the_controller_may_stop_once_an_emptied_voter_is_listed, SIM_FEW_SEEDS)
 {
     const enum log_level level = log_level();
@@ -87,18 +71,11 @@ SCENARIO(the_controller_may_stop_once_an_emptied_voter_is_listed, SIM_FEW_SEEDS)
     const int emptied = (int)copies_below(&s, SITE_VOTERS);
 
     site_wipe(&s.home, emptied);
-    expect_success(&s, "config set log.retention.ms=9d");
+    copies_expect(&s, "config set log.retention.ms=9d", CLI_OK, "");
     start_and_crash_controller(&s, emptied);
-    expect_success(&s, "config set log.retention.ms=8d");
+    copies_expect(&s, "config set log.retention.ms=8d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
-}
-
-static void set_roles(struct site *t, int node, const char *roles)
-{
-    SCENARIO_CHECK(config_set(t->at[node].config, BYTES("process.roles"), bytes_of(roles),
-                              CONFIG_FROM_SET) == OK,
-                   "%s", err_crumb());
 }
 
 SCENARIO(the_controller_may_stop_once_a_third_voter_is_listed, SIM_FEW_SEEDS)
@@ -109,17 +86,17 @@ SCENARIO(the_controller_may_stop_once_a_third_voter_is_listed, SIM_FEW_SEEDS)
     log_level_set(LOG_OFF);
     copies_begin(&s);
     site_stop(&s.home, LAST);
-    set_roles(&s.home, LAST, "broker");
+    site_set_node(&s.home, LAST, "process.roles", "broker");
     site_start(&s.home, LAST);
     (void)site_await_health(&s.home, NULL);
     site_crash(&s.home, 2);
-    expect_success(&s, "cluster drain 2 --yes");
-    expect_success(&s, "cluster remove 2");
+    copies_expect(&s, "cluster drain 2 --yes", CLI_OK, "");
+    copies_expect(&s, "cluster remove 2", CLI_OK, "");
     (void)site_await_health(&s.home, "only two voters");
     site_stop(&s.home, LAST);
-    set_roles(&s.home, LAST, "broker,controller");
+    site_set_node(&s.home, LAST, "process.roles", "broker,controller");
     start_and_crash_controller(&s, LAST);
-    expect_success(&s, "config set log.retention.ms=8d");
+    copies_expect(&s, "config set log.retention.ms=8d", CLI_OK, "");
     copies_end(&s);
     log_level_set(level);
 }
