@@ -85,7 +85,7 @@ void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *la
         }
         has_non_voter = has_non_voter || (p.roles & RAFT_VOTER) == 0;
     }
-    if (has_non_voter) {
+    if (has_non_voter) { /* only saves work: produce requests call this function */
         remove_replacing(g, out);
     }
 }
