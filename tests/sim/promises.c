@@ -14,6 +14,7 @@
 #include "storage/storage_internal.h"
 #include "tests/sim/agreement.h"
 #include "tests/sim/invariants.h"
+#include "tests/sim/redundancy.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_mem.h"
 
@@ -347,6 +348,9 @@ static bool turn_ended(struct core *c)
         look_at(r, g);
         if (is_current(r, g)) {
             invariants_of_replica(g, &r->shown);
+        }
+        if (g->serving && is_current(r, g)) {
+            redundancy_check(g, group_of);
         }
     }
     core_for_each_store (c, s) {
