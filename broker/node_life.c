@@ -240,15 +240,19 @@ static void parts_free(struct node *n)
 /* Keeps the cause in c->disk_why: what made the store refuse, now or before; else what was said last. */
 static enum err store_stop(struct core *c, bool *is_saved)
 {
-    err_crumbs_reset();
-    const enum err others = directories_close_stores(c);
+    struct err_kept others = {0};
 
+    err_crumbs_reset();
+    directories_close_stores(c, &others);
     if (c->feature_level < FEATURE_LEVEL_5 && rollback_guard_exists(c->env, c->node->data_dir)) {
         store_prepare_rollback(c->store);
     }
     enum err e = store_close_saving(c->store, is_saved);
     c->store = NULL;
-    e = e == OK ? others : e;
+    if (e == OK && others.err != OK) {
+        e = others.err;
+        err_cause_restore(e, others.why);
+    }
     if (e != OK && c->disk_why[0] == '\0') {
         (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_cause(e));
     }

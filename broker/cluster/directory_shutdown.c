@@ -44,13 +44,12 @@ bool directories_hang(const struct node *n)
     return false;
 }
 
-enum err directories_close_stores(struct core *c)
+void directories_close_stores(struct core *c, struct err_kept *first)
 {
     struct directories *all = c->node->directories;
-    enum err first = OK;
 
     if (all == NULL) {
-        return OK;
+        return;
     }
     struct store **stores = all->cores[c->index].stores;
     struct store *responding[DIRECTORY_COUNT_MAX] = {stores[DIRECTORY_HOME]};
@@ -60,23 +59,22 @@ enum err directories_close_stores(struct core *c)
     }
     stores_drain(responding, all->count);
     for (int i = 1; i < all->count; i++) {
-        if (all->at[i].status.is_stalled) {
-            first = first != OK || all->at[i].status.is_offline
-                        ? first
-                        : fail(ERR_IO, "%s does not respond; the next startup recovers it",
-                               all->at[i].path);
+        const struct directory_status s = all->at[i].status;
+
+        if (s.is_stalled && !s.is_offline) {
+            err_keep(first, fail(ERR_IO, "%s does not respond; the next startup recovers it",
+                                 all->at[i].path));
+        }
+        if (s.is_stalled) {
             continue;
         }
-        if (all->at[i].status.is_offline) {
+        if (s.is_offline) {
             store_free(stores[i]);
         } else {
-            const enum err e = store_close(stores[i]);
-
-            first = first == OK ? e : first;
+            err_keep(first, store_close(stores[i]));
         }
         stores[i] = NULL;
     }
-    return first;
 }
 
 void directories_free(struct node *n)

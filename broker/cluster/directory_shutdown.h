@@ -10,6 +10,6 @@
 void directories_check_for_hangs(struct node *n);
 /* True if directories_free() may block for ever. */
 bool directories_hang(const struct node *n);
-/* Closes the core's stores, except that of the home. Returns the first error of an online directory. */
-enum err directories_close_stores(struct core *c);
+/* Closes the core's stores, except that of the home. Keeps the first error of an online directory in `first`. */
+void directories_close_stores(struct core *c, struct err_kept *first);
 void directories_free(struct node *n);

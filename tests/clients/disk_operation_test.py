@@ -276,6 +276,19 @@ def a_disk_that_hangs_is_shown(a, *_):
         until(lambda: disks(node)[b]["state"] == "online")
 
 
+def a_shutdown_names_the_disk_that_hangs(a, *_):
+    with Disk(EXT4) as disk, node_on([a, b := f"{disk.folder}/weir"], "log.dir.failure.timeout.ms=4000", "weir.cores=1") as node:
+        create_on(node, a, "unflushed", 1)
+        run("fsfreeze", "--freeze", str(disk.below))
+        try:
+            node.process.terminate()
+            until(lambda: "stop failed" in node.log_of_this_start())
+        finally:
+            run("fsfreeze", "--unfreeze", str(disk.below))
+        assert f"{b} does not respond" in node.log_of_this_start().partition("stop failed")[2], node.log_of_this_start()
+        node.kill9()
+
+
 def the_only_disk_is_shown_as_full(a, *_):
     with node_on([a]) as node, Client(node.at) as client:
         def is_full():
@@ -293,7 +306,8 @@ def main():
     tests, obstacle = Tests(), inside(("mkfs.ext4", "losetup", "fsfreeze"))
     anywhere = [a_shared_file_system_counts_once, a_drain_needs_the_feature_level, an_offline_disk_is_shown]
     mounted = [a_disk_is_drained_and_removed, a_drain_checks_the_room, a_full_disk_ends_no_backup_hold_on_another,
-               copies_from_other_nodes_look_at_single_disks, a_disk_that_hangs_is_shown, equal_disks_get_equal_shares, the_only_disk_is_shown_as_full]
+               copies_from_other_nodes_look_at_single_disks, a_disk_that_hangs_is_shown, a_shutdown_names_the_disk_that_hangs,
+               equal_disks_get_equal_shares, the_only_disk_is_shown_as_full]
     if obstacle:
         tests.skip("small disks", obstacle)
     for test in anywhere + ([] if obstacle else mounted):
