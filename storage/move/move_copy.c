@@ -10,6 +10,7 @@
 #include "base/memory_budget.h"
 #include "storage/direct.h"
 #include "storage/move/move_internal.h"
+#include "storage/scrub.h"
 
 #include <stdio.h>
 
@@ -175,6 +176,9 @@ static void piece_read(struct plog_move *m, enum err e)
         next_file(&m->pass);
         l->move.is_forgotten = false; /* a pause needs another pass */
     } else {
+        if (p->is_segment) { /* the scrubber then marks it as corrupt, which starts its repair */
+            scrub_suspect(plog_segment_at(l, p->log_at));
+        }
         move_fail(m, m->outcome.why);
     }
     move_piece_free(m);

@@ -4,6 +4,7 @@
  *          end. With both disks it has all records, and files on only one. The stage checks the replicated partitions.
  */
 #include "broker/partition/directory_moves.h"
+#include "storage/scrub.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/moving_stage.h"
 #include "tests/sim/nemesis.h"
@@ -133,6 +134,27 @@ SCENARIO(log_dir_moves_refuse_no_append, SIM_FEW_SEEDS)
     wait_for_moves(&m);
     restart(&m, -1);
     check_one_copy(&m);
+    script_client_end(m.client);
+}
+
+SCENARIO(log_dir_moves_report_an_unreadable_segment, SIM_FEW_SEEDS)
+{
+    static const char *const unscrubbed[] = {"weir.scrub.rate", "0", NULL};
+    struct moving m;
+
+    begin(&m, run, unscrubbed);
+    node_stop_begin(m.stage.brokers[0].node);
+    cluster_stage_stop_end(&m.stage, 0);
+    restart(&m, -1);
+    sim_disk_fault_add(
+        m.disks[0][1],
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_READ, .path_part = ".log", .nth = 1, .for_ever = true, .err = ERR_IO});
+    (void)script_try_move(m.client, 0, &sole, "/a");
+    wait_for_moves(&m);
+    script_sleep(m.client, (uint64_t)10 * SECOND_US);
+    SCENARIO_CHECK(place_of(replica(&m)) == 1 && plog_has_corruption(replica(&m)->log),
+                   "a replica that a move cannot read is not marked as corrupt");
     script_client_end(m.client);
 }
 
