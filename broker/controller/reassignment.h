@@ -43,3 +43,9 @@ static inline bool reassignment_removes(const struct image_partition *p, int32_t
 {
     return image_replica_leaves(p, at) && !image_replica_joins(p, at);
 }
+
+/* True if replica `at` replaces one on a lost disk, and its leader has not reported it as a voter yet. */
+static inline bool reassignment_replaces(const struct image_partition *p, int32_t at)
+{
+    return image_replica_joins(p, at) && image_replica_leaves(p, at);
+}

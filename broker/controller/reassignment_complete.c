@@ -5,8 +5,28 @@
  */
 #include "broker/controller/reassignment_complete.h"
 
+#include "broker/controller/reassignment.h"
 #include "broker/controller/registration.h"
 #include "broker/replica/replica_id.h"
+
+/* Makes the replicas on replaced disks regular ones. A deposed leader may report this too, because it removes no replica. */
+static void record_repair(struct metadata *m, const struct image_topic *topic, int32_t partition)
+{
+    struct image_partition now = topic->partitions[partition];
+    struct image_membership memberships[REPLICA_COUNT_MAX];
+
+    if (now.memberships == NULL || now.replica_count > REPLICA_COUNT_MAX) {
+        return;
+    }
+    for (int32_t i = 0; i < now.replica_count; i++) {
+        memberships[i] = reassignment_replaces(&now, i)
+                             ? (struct image_membership){.nonce = now.memberships[i].nonce}
+                             : now.memberships[i];
+    }
+    now.memberships = memberships;
+    now.leader_epoch = MAX(now.leader_epoch, 1);
+    metadata_put_partition_change(m, topic, partition, &now);
+}
 
 static void take(struct metadata *m, const struct reassignment_complete *r,
                  struct reassignment_complete_row *row)
@@ -38,7 +58,11 @@ static void take(struct metadata *m, const struct reassignment_complete *r,
     if (row->newest_epoch != row->epoch) {
         return;
     }
-    if (row->lost) {
+    if (row->kind == ROW_REPAIRED) {
+        record_repair(m, topic, row->partition);
+        return;
+    }
+    if (row->kind == ROW_LOST) {
         registration_renew_replica(m, topic, row->partition, r->node);
         return;
     }

@@ -9,19 +9,23 @@
 #include "broker/controller/takeover.h"
 #include "broker/metadata/metadata.h"
 
+/* What a row reports. AlterPartition has a kind other than ROW_COMPLETE in partition_epoch, and then the real partition epoch in
+ * leader_epoch. Older controllers ignore a kind that they do not know. */
+enum reassigned_kind {
+    ROW_COMPLETE = 0,
+    ROW_LOST = -2,     /* the node has lost its replica, and needs a new replica id */
+    ROW_REPAIRED = -4, /* the replicas on replaced disks are voters; the reassignment continues */
+};
+
 struct reassignment_complete_row {
     struct uuid topic;
     int32_t partition, epoch; /* image_partition.epoch */
-    bool
-        lost; /* if set, the row reports that the node has lost its replica and needs a new replica id */
+    enum reassigned_kind kind;
     struct takeover_request
         takeover;         /* if its replica_id is set, the row is only a takeover request */
     int32_t newest_epoch; /* the result; -1 if there is no such partition */
 };
 
-/* A node reports a lost replica by sending this value as partition_epoch in AlterPartition. Older controllers ignore such a row. The
- * real partition epoch is sent in the leader_epoch field. */
-enum { REASSIGNED_LOST = -2 };
 /* The epoch of a row that only queries the latest epoch. */
 enum { REASSIGNED_QUERY = -1 };
 /* The epoch of a row whose `takeover` is for takeover_recover_lost_end(). It needs feature level 8. */

@@ -1,6 +1,6 @@
 /* broker/handlers/alter_partition.c: AlterPartition (KIP-497), sent only by other nodes.
  *
- * A leader uses it to report that a reassignment is complete, or to get the partition epoch. Any node uses it to report a lost replica
+ * A leader uses it to report that a reassignment or its repair is complete, or to get the partition epoch. Any node uses it to report a lost replica
  * or to request a takeover. See broker/controller/reassignment_complete.h.
  */
 #include "schema/alter_partition.h"
@@ -69,13 +69,14 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
 
         for (int32_t j = 0; j < topic->partitions.len; j++) {
             const struct alter_partition_request_partition *p = &topic->partitions.at[j];
-            bool lost = p->partition_epoch == REASSIGNED_LOST;
+            const bool has_kind =
+                p->partition_epoch == ROW_LOST || p->partition_epoch == ROW_REPAIRED;
 
             rows[count++] = (struct reassignment_complete_row){
                 .topic = topic->topic_id,
                 .partition = p->partition_index,
-                .epoch = lost ? p->leader_epoch : p->partition_epoch,
-                .lost = lost,
+                .epoch = has_kind ? p->leader_epoch : p->partition_epoch,
+                .kind = has_kind ? (enum reassigned_kind)p->partition_epoch : ROW_COMPLETE,
                 .takeover = {(uint64_t)p->weir_takeover_replica, p->leader_epoch,
                              p->weir_log_term}};
         }

@@ -88,6 +88,7 @@ struct partition {
     bool
         reassigning; /* broker/partition/reassignment_apply.h: its members may have to change ... */
     bool reassigned; /* ... and have, the controller is to hear it */
+    bool is_repaired; /* the leader must report the end of a repair (reassignment_repair.h) */
     /* Of this lead: the controller is to be asked, has been asked, has named the epoch that the image must have at least. */
     enum { EPOCH_UNKNOWN, EPOCH_WANTED, EPOCH_ASKED, EPOCH_KNOWN } epoch_state;
     int32_t image_epoch_min;

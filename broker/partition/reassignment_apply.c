@@ -29,6 +29,7 @@
 #include "broker/partition/lost_end.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/partition_observer.h"
+#include "broker/partition/reassignment_repair.h"
 #include "broker/partition/takeover_watch.h"
 #include "broker/replica/replica_assignment.h"
 
@@ -113,6 +114,14 @@ static bool is_done(const struct partition *p)
     return p->reassigning && p->reassigned && p->replica.role.serving;
 }
 
+static enum reassigned_kind kind_of(const struct partition *p)
+{
+    if (p->replica.wants_new_id) {
+        return ROW_LOST;
+    }
+    return p->is_repaired && !is_done(p) ? ROW_REPAIRED : ROW_COMPLETE;
+}
+
 static int32_t collect(struct reassigning *r, struct reassignment_complete_row *rows)
 {
     int32_t count = 0;
@@ -120,7 +129,7 @@ static int32_t collect(struct reassigning *r, struct reassignment_complete_row *
     map_for_each(&r->core->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
-        bool reports = is_done(p) || p->replica.wants_new_id;
+        bool reports = is_done(p) || p->replica.wants_new_id || p->is_repaired;
         bool needs_epoch = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
         struct takeover_request recovery;
 
@@ -135,7 +144,7 @@ static int32_t collect(struct reassigning *r, struct reassignment_complete_row *
                                                                .partition = p->key.partition,
                                                                .epoch = reports ? p->image_epoch
                                                                                 : REASSIGNED_QUERY,
-                                                               .lost = p->replica.wants_new_id};
+                                                               .kind = kind_of(p)};
             p->epoch_state = reports ? p->epoch_state : EPOCH_ASKED;
         }
     }
@@ -158,8 +167,10 @@ static struct bytes request_of(struct reassigning *r)
             const struct reassignment_complete_row *row = &r->own.rows[i];
 
             topic->partitions.at[0].partition_index = row->partition;
-            topic->partitions.at[0].partition_epoch = row->lost ? REASSIGNED_LOST : row->epoch;
-            topic->partitions.at[0].leader_epoch = row->lost ? row->epoch : row->takeover.term;
+            topic->partitions.at[0].partition_epoch =
+                row->kind != ROW_COMPLETE ? row->kind : row->epoch;
+            topic->partitions.at[0].leader_epoch =
+                row->kind != ROW_COMPLETE ? row->epoch : row->takeover.term;
             topic->partitions.at[0].weir_takeover_replica = (int64_t)row->takeover.replica_id;
             topic->partitions.at[0].weir_log_term = row->takeover.log_term;
         }
@@ -376,20 +387,6 @@ static bool leadership_away(struct partition *p, struct replica_member *wanted, 
     return true;
 }
 
-static bool is_voter(const struct replica *r, uint64_t id)
-{
-    struct replica_member now[REPLICA_COUNT_MAX];
-    bool settled;
-    int count = replica_members(r, now, &settled);
-
-    for (int i = 0; i < count; i++) {
-        if (now[i].id == id) {
-            return now[i].voter;
-        }
-    }
-    return false;
-}
-
 /* Marks the wanted replicas that are offline and not yet voters as learners. Returns false if there are none. */
 static bool demote_absent(const struct partition *p, struct replica_member *wanted, int count)
 {
@@ -397,7 +394,7 @@ static bool demote_absent(const struct partition *p, struct replica_member *want
 
     for (int i = 0; i < count; i++) {
         if (!peers_is_alive(p->core, replica_node(wanted[i].id)) &&
-            !is_voter(&p->replica, wanted[i].id)) {
+            !replica_has_voter(&p->replica, wanted[i].id)) {
             wanted[i].voter = false;
             any = true;
         }
@@ -428,7 +425,7 @@ static void forget_confirmation(struct partition *p)
 {
     replica_confirm_cancel(&p->replica, &p->confirmation);
     p->confirm_state = CONFIRM_NONE;
-    p->reassigned = false;
+    p->reassigned = p->is_repaired = false;
 }
 
 static void confirm_and_report(struct partition *p)
@@ -482,10 +479,31 @@ static bool awaits_truncation(const struct partition *p, const struct replica_me
 
     for (int i = 0; first != 0 && first != p->replica.id && i < count; i++) {
         if (wanted[i].id == first) {
-            return is_voter(&p->replica, first);
+            return replica_has_voter(&p->replica, first);
         }
     }
     return false;
+}
+
+/* Returns true while the reassignment must wait for replicas to rejoin, or for the repair of its original replicas. */
+static bool restore_voters(struct partition *p, const struct image_partition *now,
+                           struct replica_member *wanted, int count)
+{
+    struct reassignment_repair repair;
+
+    repair.step = REPAIR_NONE;
+    if (now->memberships != NULL && p->core->feature_level >= FEATURE_LEVEL_8) {
+        reassignment_repair_plan(&p->replica, now, &repair);
+    }
+    p->is_repaired = repair.step == REPAIR_REPORT && (p->is_repaired || report_soon(p->core));
+    if (now->takeover.term != 0 && count == now->replica_count && demote_absent(p, wanted, count)) {
+        (void)change(p, wanted, count);
+        return true;
+    }
+    if (repair.step == REPAIR_CHANGE) {
+        (void)change(p, repair.members, repair.count);
+    }
+    return repair.step == REPAIR_CHANGE;
 }
 
 static void advance_reassignment(struct partition *p, const struct image_partition *now)
@@ -504,8 +522,7 @@ static void advance_reassignment(struct partition *p, const struct image_partiti
     if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
         return;
     }
-    if (now->takeover.term != 0 && count == now->replica_count && demote_absent(p, wanted, count)) {
-        (void)change(p, wanted, count);
+    if (restore_voters(p, now, wanted, count)) {
         return;
     }
     /* With this node as the successor, an observer can hold back the whole change. */

@@ -222,6 +222,8 @@ enum err replica_change(struct replica *r, const struct replica_member *wanted, 
 /* Fills `out` with the members recorded in the log, including those being removed. `out` needs room for REPLICA_COUNT_MAX. Returns
  * their number, or 0 if no leader has sent them yet. Sets *settled to true if this replica knows of no change in progress. */
 int replica_members(const struct replica *r, struct replica_member *out, bool *settled);
+/* True if replica_members() lists this replica id as a voter. */
+bool replica_has_voter(const struct replica *r, uint64_t id);
 /* Call on a leader. Returns true if member `id` may be given leadership. A member that is known to be corrupt is not eligible while an
  * intact replica can lead. The current leader counts as such a replica, unless `leader_must_go` is set. */
 bool replica_is_eligible(const struct replica *r, uint64_t id, bool leader_must_go);

@@ -128,6 +128,20 @@ int replica_members(const struct replica *r, struct replica_member *out, bool *s
     return (int)c.count;
 }
 
+bool replica_has_voter(const struct replica *r, uint64_t id)
+{
+    struct replica_member now[REPLICA_COUNT_MAX];
+    bool settled;
+    const int count = replica_members(r, now, &settled);
+
+    for (int i = 0; i < count; i++) {
+        if (now[i].id == id) {
+            return now[i].voter;
+        }
+    }
+    return false;
+}
+
 bool replica_is_handing_over(const struct replica *r)
 {
     return r->group != NULL && raft_group_is_handing_over(r->group);

@@ -1,7 +1,7 @@
 /* tests/sim/promotion_scenario.c: a reassignment adds several replicas, and one of them is down or throttled.
  *
  * PROMISE  The others become voters and enter the ISR. No broker ever lists the slow one there, and no fault, cancellation or new
- *          target loses a record or leaves a member behind.
+ *          target loses a record or leaves a member behind. An original replica that loses its disk meanwhile becomes a voter again.
  */
 #include "broker/checkpoint/cut_ends.h"
 #include "broker/core/node.h"
@@ -176,29 +176,48 @@ static void disturb(struct promoting *m)
     await(m, WITH_FAST);
 }
 
-SCENARIO(promotion_survives_kills_cancellations_and_new_targets, SIM_FEW_SEEDS)
+/* Forms a cluster, moves the partition to `originals`, and switches SLOW off. */
+static void begin_without_slow(struct promoting *m, struct scenario_run *run, const char *originals)
 {
     static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
-    struct promoting m = {.stage = {.run = run,
-                                    .count = BROKERS,
-                                    .replicas = 3,
-                                    .settings = settings,
-                                    .pause_us_max = PAUSE_US_MAX},
-                          .topic = NODE_TOPIC};
     struct sim_profile profile = *sim_profile_of(run->sim);
     int followers[CLUSTER_BROKERS_MAX];
 
+    *m = (struct promoting){.stage = {.run = run,
+                                      .count = BROKERS,
+                                      .replicas = 3,
+                                      .settings = settings,
+                                      .pause_us_max = PAUSE_US_MAX},
+                            .topic = NODE_TOPIC};
     profile.tail_ppm = profile.slow_ppm = 0;
     sim_profile_set(run->sim, &profile);
-    cluster_stage_set(&m.stage);
-    m.client = script_client_new(&m.stage, "10.0.9.1", NULL);
-    (void)takeover_wait_whole(&m.stage, followers);
-    script_sleep(m.client, SETTLE_US);
-    move(&m, "012");
-    await(&m, ORIGINALS);
-    script_sleep(m.client, SETTLE_US);
-    takeover_power_off(&m.stage, SLOW);
-    m.is_slow = true;
+    cluster_stage_set(&m->stage);
+    m->client = script_client_new(&m->stage, "10.0.9.1", NULL);
+    (void)takeover_wait_whole(&m->stage, followers);
+    script_sleep(m->client, SETTLE_US);
+    move(m, originals);
+    await(m, (1U << strlen(originals)) - 1);
+    script_sleep(m->client, SETTLE_US);
+    takeover_power_off(&m->stage, SLOW);
+    m->is_slow = true;
+}
+
+static void end_with_slow(struct promoting *m)
+{
+    takeover_power_on(&m->stage, SLOW);
+    SCENARIO_CHECK(cluster_stage_wait(&m->stage, cluster_stage_is_settled, TAKEOVER_PATIENCE_US),
+                   "the reassignment does not finish");
+    script_client_free(m->client);
+    cluster_stage_read_again(&m->stage);
+    cluster_stage_check(&m->stage);
+    cluster_stage_teardown(&m->stage);
+}
+
+SCENARIO(promotion_survives_kills_cancellations_and_new_targets, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    begin_without_slow(&m, run, "012");
     for (int i = 0; i < ROUNDS; i++) {
         move_partly(&m);
         disturb(&m);
@@ -209,13 +228,36 @@ SCENARIO(promotion_survives_kills_cancellations_and_new_targets, SIM_FEW_SEEDS)
                        "a cancelled replica remains");
     }
     move_partly(&m);
-    takeover_power_on(&m.stage, SLOW);
-    SCENARIO_CHECK(cluster_stage_wait(&m.stage, cluster_stage_is_settled, TAKEOVER_PATIENCE_US),
-                   "the reassignment does not finish");
-    script_client_free(m.client);
-    cluster_stage_read_again(&m.stage);
-    cluster_stage_check(&m.stage);
-    cluster_stage_teardown(&m.stage);
+    end_with_slow(&m);
+}
+
+SCENARIO(a_replaced_disk_does_not_wait_for_a_stalled_reassignment, SIM_FEW_SEEDS)
+{
+    enum { REPLACED = 1 };
+    static const struct {
+        const char *originals, *target;
+        uint32_t voters;
+    } cases[] = {
+        {"012", "015", ORIGINALS}, {"012", "135", WITH_FAST}, {"01", "15", 03}, {"01", "015", 03}};
+    const size_t at = run->seed % COUNT_OF(cases);
+    struct promoting m;
+
+    begin_without_slow(&m, run, cases[at].originals);
+    move(&m, cases[at].target);
+    for (int i = below(&m, 2); i >= 0; i--) {
+        script_sleep(m.client, (uint64_t)below(&m, SETTLE_US));
+        cluster_stage_empty(&m.stage, REPLACED);
+        script_sleep(m.client, SETTLE_US);
+        await(&m, cases[at].voters);
+    }
+    script_sleep(m.client, SETTLE_US);
+    takeover_power_off(&m.stage, 0);
+    takeover_wait_written(&m.stage, 10);
+    takeover_power_on(&m.stage, 0);
+    if (below(&m, 2) == 0) {
+        move(&m, "");
+    }
+    end_with_slow(&m);
 }
 
 /* ---- a replica that is throttled ---- */
