@@ -453,7 +453,7 @@ static void warn_about_wait(const struct partition *p)
     }
 }
 
-/* Topics with de-duplication are left out: a replica that has the whole log may still lack the ids of deleted records. */
+/* With de-duplication no new replica is promoted: one that has the whole log may still lack the ids of deleted records. */
 static void allow_promotion(struct partition *p, const struct image_partition *now)
 {
     uint64_t originals[PARTITION_REPLICA_COUNT_MAX];
@@ -464,8 +464,10 @@ static void allow_promotion(struct partition *p, const struct image_partition *n
             originals[count++] = image_replica_id(now, i);
         }
     }
-    if (now->replica_count - count > 1 && p->core->feature_level >= FEATURE_LEVEL_8 &&
-        p->settings.queue.dedup_ms == 0) {
+    const int32_t added = now->replica_count - count;
+
+    if (p->core->feature_level >= FEATURE_LEVEL_8 &&
+        (count == 2 ? added > 0 : added > 1 && p->settings.queue.dedup_ms == 0)) {
         replica_promotion_allow(&p->replica, originals, count);
     }
 }

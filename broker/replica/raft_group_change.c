@@ -118,13 +118,23 @@ void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
     raft_group_notify_moved(g, OK);
 }
 
+static uint32_t count_voters(const struct raft_configuration *c)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < c->count; i++) {
+        count += c->members[i].roles == RAFT_VOTER;
+    }
+    return count;
+}
+
 /* True if the change would make a replica with a full disk the second of two voters. That must not happen, because nothing could be
  * committed until the next takeover. */
 static bool target_pairs_with_full_disk(const struct raft_group *g)
 {
     struct raft_peer_view p;
 
-    if (g->target_members->count != 2) {
+    if (count_voters(g->target_members) != 2) {
         return false;
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
@@ -159,16 +169,6 @@ static bool target_lacks_majority(const struct raft_group *g)
         }
     }
     return 2 * absent >= voters;
-}
-
-static uint32_t count_voters(const struct raft_configuration *c)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < c->count; i++) {
-        count += c->members[i].roles == RAFT_VOTER;
-    }
-    return count;
 }
 
 /* If `target` replaces one pair of voters with another, keeps the working voters of the old pair for one more change. A direct change

@@ -4,6 +4,8 @@
  *          then requests the target again.
  * VOTERS   An intermediate membership has all original replicas as voters, and they are a majority of it. A promoted replica that
  *          falls behind becomes a learner again, because it would use up the one failure that four voters tolerate.
+ * PAIRS    Two original replicas promote no new one. But an original that a takeover has made a learner votes again, even if it is
+ *          leaving. That cannot contradict a report of completion, after which it would be no member at all.
  * BACKOFF  After each change, the throttle counts the whole log as old data. So each promotion waits twice as long as the last one.
  * OWNER    The partition's core. Nothing is stored: a new leader starts from the members that it finds.
  */
@@ -14,8 +16,8 @@
 #include "raft/configuration.h"
 
 enum {
-    ORIGINALS_MIN = 3, /* smaller groups depend on takeovers, which count the voters */
-    STEADY_MS = 2000,  /* how long the reason for a change must last */
+    PAIR = 2,         /* so small a group depends on takeovers, which count the voters */
+    STEADY_MS = 2000, /* how long the reason for a change must last */
     DOUBLINGS_MAX = 8,
     CHANGE_MS = 10 * 1000, /* timeout of an intermediate change */
 };
@@ -42,7 +44,7 @@ void replica_promotion_allow(struct replica *r, const uint64_t *originals, int c
     struct raft_group *g = r->group;
 
     ASSERT(count <= PARTITION_REPLICA_COUNT_MAX);
-    if (g == NULL || g->target_members == NULL || count < ORIGINALS_MIN) {
+    if (g == NULL || g->target_members == NULL || count < PAIR) {
         return;
     }
     if (g->promotion == NULL) {
@@ -74,6 +76,18 @@ static bool is_healthy(const struct raft_group *g, uint64_t id)
     return id == g->config.replica_id;
 }
 
+static bool target_waits(const struct raft_group *g)
+{
+    for (uint32_t i = 0; i < g->target_members->count; i++) {
+        const struct raft_member *m = &g->target_members->members[i];
+
+        if (m->roles == RAFT_VOTER && !is_healthy(g, m->replica_id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if all original replicas are healthy voters, and the target waits for another replica. */
 static bool may_change(const struct raft_group *g, const struct raft_configuration *now)
 {
@@ -84,14 +98,27 @@ static bool may_change(const struct raft_group *g, const struct raft_configurati
             return false;
         }
     }
-    for (uint32_t i = 0; i < g->target_members->count; i++) {
-        const struct raft_member *m = &g->target_members->members[i];
+    return g->promotion->original_count > PAIR && target_waits(g);
+}
 
-        if (m->roles == RAFT_VOTER && !is_healthy(g, m->replica_id)) {
-            return true;
+/* Returns false unless the leader is the only voter of a pair, and the other original is a healthy learner. */
+static bool restore_pair(const struct raft_group *g, struct raft_configuration *c)
+{
+    const uint64_t *pair = g->promotion->originals, own = g->config.replica_id;
+    const uint64_t other = pair[pair[0] == own];
+    const int at = raft_configuration_find(c, other);
+
+    for (uint32_t i = 0; i < c->count; i++) {
+        if (c->members[i].roles == RAFT_VOTER && c->members[i].replica_id != own) {
+            return false;
         }
     }
-    return false;
+    if (g->promotion->original_count != PAIR || (pair[0] != own && pair[1] != own) || at < 0 ||
+        !is_healthy(g, other) || !target_waits(g)) {
+        return false;
+    }
+    c->members[at].roles = RAFT_VOTER;
+    return true;
 }
 
 /* Returns false if all voters are healthy. */
@@ -140,7 +167,7 @@ static bool choose(struct raft_group *g)
     raft_configuration_get(g->raft, &next);
     const bool may = may_change(g, &next), demotes = may && demote(g, &next);
 
-    if (!demotes && !(may && promote(g, &next))) {
+    if (!demotes && !(may ? promote(g, &next) : restore_pair(g, &next))) {
         p->next.count = 0;
         return false;
     }

@@ -15,5 +15,6 @@ struct replica_assignment {
 /* Call on the replica's core after each change of the partition's metadata. */
 void replica_assignment_follow(struct replica *r, struct replica_assignment assignment);
 /* Call after replica_change(): until that change ends, a new replica that has caught up may vote without waiting for the others.
- * `originals` are the ids of the replicas from before the reassignment. Does nothing with fewer than three, or if out of memory. */
+ * `originals` are the ids of the replicas from before the reassignment. With two of them, only those may vote early, after a
+ * takeover. Does nothing with one, or if out of memory. */
 void replica_promotion_allow(struct replica *r, const uint64_t *originals, int count);

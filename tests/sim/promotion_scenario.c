@@ -1,7 +1,7 @@
 /* tests/sim/promotion_scenario.c: a reassignment adds several replicas, and one of them is down or throttled.
  *
  * PROMISE  The others become voters and enter the ISR. No broker ever lists the slow one there, and no fault, cancellation or new
- *          target loses a record or leaves a member behind. An original replica that loses its disk meanwhile becomes a voter again.
+ *          target loses a record or leaves a member behind. An original replica that fails meanwhile becomes a voter again.
  */
 #include "broker/checkpoint/cut_ends.h"
 #include "broker/core/node.h"
@@ -254,6 +254,29 @@ SCENARIO(a_replaced_disk_does_not_wait_for_a_stalled_reassignment, SIM_FEW_SEEDS
     takeover_power_off(&m.stage, 0);
     takeover_wait_written(&m.stage, 10);
     takeover_power_on(&m.stage, 0);
+    if (below(&m, 2) == 0) {
+        move(&m, "");
+    }
+    end_with_slow(&m);
+}
+
+SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FEW_SEEDS)
+{
+    enum { PAIR = 03, LEAVING = 1 };
+    static const char *const targets[] = {"05", "35", "035"};
+    struct promoting m;
+
+    begin_without_slow(&m, run, "01");
+    move(&m, targets[run->seed % COUNT_OF(targets)]);
+    for (int i = 0; i < 2; i++) {
+        const int victim = i == 0 ? LEAVING : below(&m, 2);
+
+        script_sleep(m.client, (uint64_t)below(&m, SETTLE_US));
+        takeover_power_off(&m.stage, victim);
+        await(&m, PAIR & ~(1U << victim));
+        takeover_power_on(&m.stage, victim);
+        await(&m, PAIR);
+    }
     if (below(&m, 2) == 0) {
         move(&m, "");
     }
