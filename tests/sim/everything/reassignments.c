@@ -4,13 +4,17 @@
  *
  * PROMOTED  With five brokers, one partition may enter the faults with a fourth voter, while a fifth replica is throttled. It must keep
  *           every acknowledged record at its offset.
+ * REPAIRED  With new_disks, the original replica that stays first loses its disk. It must be a regular voter again, while the fifth
+ *           replica still waits.
  */
+#include "broker/controller/reassignment.h"
 #include "broker/image/features.h"
 #include "broker/replica/raft_group_internal.h"
 #include "schema/alter_partition_reassignments.h"
 #include "tests/sim/everything/replicas.h"
 
 enum { MOVE_PERCENT = 25, CANCEL_PERCENT = 15, DOWN_US_MAX = 5 * SECOND_US };
+enum { REPAIR_US = 60 * SECOND_US };
 
 struct move {
     struct world *world;
@@ -86,7 +90,7 @@ static void move_any(struct world *w)
 #define TOPIC "promoted"
 #define RATE  "follower.replication.throttled.rate"
 
-enum { FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
+enum { STAYING = 0, FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
 
 struct promoted {
     bool is_on;
@@ -126,6 +130,39 @@ static bool is_promoted(void *context)
     return count == 5 && voters == 4;
 }
 
+struct repair {
+    struct world *world;
+    uint64_t lost_id;
+};
+
+static bool is_repaired(void *context)
+{
+    const struct repair *r = context;
+    const struct partition *leader = replicas_leader(r->world, TOPIC, 0);
+    const struct image_partition *now =
+        image_topic_by_name(replicas_image(r->world), BYTES(TOPIC))->partitions;
+    const uint64_t id = image_replica_id(now, 1);
+
+    SCENARIO_CHECK(now->replicas[1] == STAYING && reassignment_adds(now, 2),
+                   "a reassignment has ended without its slow replica");
+    return leader != NULL && id != r->lost_id && !reassignment_replaces(now, 1) &&
+           replica_has_voter(&leader->replica, id);
+}
+
+static void replace_disk(struct world *w)
+{
+    struct repair r = {w, script_replica(w->admin, STAYING, TOPIC, 0)->replica.id};
+
+    sim_note(w->sim, "broker %d gets an empty disk", STAYING);
+    sim_node_power_off(w->cluster.brokers[STAYING].machine);
+    cluster_stage_down(&w->cluster, STAYING);
+    sim_disk_wipe(world_disk(w, STAYING));
+    (void)sim_node_restart(w->cluster.brokers[STAYING].machine);
+    SCENARIO_CHECK(cluster_stage_up(&w->cluster, STAYING), "the emptied broker does not start");
+    SCENARIO_CHECK(sim_run_until(w->sim, is_repaired, &r, REPAIR_US),
+                   "a replica on a replaced disk waits for a reassignment");
+}
+
 static void start(struct world *w, void *state)
 {
     struct promoted *p = state;
@@ -144,8 +181,13 @@ static void start(struct world *w, void *state)
     while (p->sent < OLD_RECORDS) {
         write_one(w, p);
     }
-    script_reassign(w->admin, &(struct script_topic){TOPIC, 1, {FAST, 0, SLOW}, 3, {NULL}});
+    const bool repairs = world_has(w, "new_disks") && replicas_are_redundant(w);
+
+    script_reassign(w->admin, &(struct script_topic){TOPIC, 1, {FAST, STAYING, SLOW}, 3, {NULL}});
     SCENARIO_CHECK(sim_run_until(w->sim, is_promoted, w, 10 * SECOND_US), "no replica is promoted");
+    if (repairs) {
+        replace_disk(w);
+    }
 }
 
 static void act(struct world *w, void *state)
