@@ -8,6 +8,7 @@
 #include "broker/partition/in_sync.h"
 
 #include "broker/config/config.h"
+#include "broker/controller/reassignment.h"
 #include "broker/image/leaders.h"
 #include "broker/image/provisional.h"
 #include "broker/partition/append.h"
@@ -92,20 +93,22 @@ static bool follows_failover(const struct core *c)
 }
 
 /* Returns a bit mask of the provisional replicas that belong in the ISR. As in Kafka, the last one to catch up enters it when the
- * reassignment completes. Tools rely on that: they take a full ISR to mean that no replica is being added. */
+ * reassignment completes. Tools rely on that: they take a full ISR to mean that no replica is being added.
+ * That does not apply while an original replica that stays is behind, because the reassignment then waits for that one. */
 static uint32_t provisional_mask(const struct image_topic *topic, int32_t partition,
                                  uint32_t behind)
 {
     const struct image_partition *now = &topic->partitions[partition];
-    uint32_t adding = 0, leaving = 0;
+    uint32_t adding = 0, leaving = 0, staying = 0;
 
     for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
         const uint32_t bit = replica_is_provisional(now, i) ? 1U << i : 0;
 
         adding |= image_replica_joins(now, i) ? bit : 0;
         leaving |= image_replica_joins(now, i) ? 0 : bit;
+        staying |= reassignment_removes(now, i) ? 0 : 1U << i;
     }
-    if (adding != 0 && (adding & behind) == 0) {
+    if (adding != 0 && (staying & behind) == 0) {
         adding &= provisional_in_sync(topic, partition);
     }
     return (adding | leaving) & ~behind;

@@ -283,6 +283,26 @@ SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FE
     end_with_slow(&m);
 }
 
+static bool has_left(void *context)
+{
+    return voters(context) != 0 && (voters(context) & 1U << 0) == 0;
+}
+
+/* The other replica fails just before the reassignment is reported as complete. */
+SCENARIO(a_new_replica_that_leads_is_in_sync, SIM_FEW_SEEDS)
+{
+    enum { STAYING = 1 };
+    struct promoting m;
+
+    begin_without_slow(&m, run, "01");
+    move(&m, "31");
+    SCENARIO_CHECK(sim_run_until(run->sim, has_left, &m, TAKEOVER_PATIENCE_US), "no reassignment");
+    takeover_power_off(&m.stage, STAYING);
+    await(&m, 1U << FAST);
+    takeover_power_on(&m.stage, STAYING);
+    end_with_slow(&m);
+}
+
 /* ---- a replica that is throttled ---- */
 
 static void reassign(struct promoting *m, const char *target)
