@@ -5,6 +5,7 @@
  */
 #include "storage/corrupt_marks.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/storage_internal.h"
@@ -12,6 +13,7 @@
 #define SUFFIX ".corrupt"
 
 enum { JOBS_MAX = 16, NAMES_BYTES_MAX = 64 << 20, RETRY_FAILED_US = 60 * US_PER_S };
+enum { REREAD_FIRST_S = 10, REREAD_S_MAX = 3600 };
 
 struct mark_job {
     struct store_job job;
@@ -89,6 +91,32 @@ void corrupt_marks_changed(struct store *s)
     corrupt_marks_review_in(s, 0);
 }
 
+void corrupt_marks_unreadable(struct segment *g)
+{
+    struct plog *l = g->log;
+    const uint64_t pause_us = backoff(REREAD_FIRST_S, REREAD_S_MAX, g->rereads) * US_PER_S;
+
+    if (l != NULL && plog_is_unreplicated(l) && g->reread_us == 0) {
+        g->reread_us = env_now_us(l->store->env) + pause_us;
+        corrupt_marks_review_in(l->store, pause_us);
+    }
+}
+
+/* Forgets where the read failed, as a restart would, so that the scrubber may clear the mark. */
+static void reread_if_due(struct store *s, struct segment *g)
+{
+    struct damage_met *met = &g->log->met;
+
+    if (s->now_us < g->reread_us || met->busy) {
+        corrupt_marks_review_in(s, met->busy ? RETRY_US : g->reread_us - s->now_us);
+        return;
+    }
+    g->reread_us = 0;
+    g->rereads++;
+    g->unverified = g->unverified || g->reported;
+    met->known = met->known && !segment_name_equal(&met->segment, &g->name);
+}
+
 static void mark_work(struct store_job *j)
 {
     struct mark_job *x = CONTAINER_OF(j, struct mark_job, job);
@@ -148,6 +176,9 @@ static void review_log(struct store *s, struct plog *l)
 
         if (g->reported != g->marked && s->scrub.marks.jobs < JOBS_MAX) {
             start_update(s, g);
+        }
+        if (g->reread_us != 0) {
+            reread_if_due(s, g);
         }
         if (g->unverified && scrub_verify_when_idle(g)) {
             corrupt_marks_review_in(s, RETRY_US);

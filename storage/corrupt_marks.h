@@ -10,6 +10,7 @@
 #include "storage/store.h"
 
 struct plog;
+struct segment;
 
 struct corrupt_marks {
     uint64_t due_us; /* when to compare the segments with their markers; 0: not needed */
@@ -20,6 +21,9 @@ struct corrupt_marks {
 void corrupt_marks_load(struct plog *l);
 /* Call after segment.reported has changed. */
 void corrupt_marks_changed(struct store *s);
+/* Call when a read error has made a segment count as corrupt. No other replica repairs an unreplicated log, so its segment is verified
+ * again, at growing intervals, until the error has passed. */
+void corrupt_marks_unreadable(struct segment *g);
 /* Reviews all logs after this time at the latest. A review also continues their rescans (storage/recovery/rescan.h). */
 void corrupt_marks_review_in(struct store *s, uint64_t wait_us);
 /* Call once per turn of the event loop. */

@@ -150,6 +150,9 @@ static void report(struct store *s, const struct scrub_job *x)
                   "offset=%" PRId64 " file=%s position=%" PRIu64 " cause=\"%s\"", place.offset,
                   x->path, place.position, x->job.why);
     }
+    if (x->job.err == ERR_IO) {
+        corrupt_marks_unreadable(x->segment);
+    }
     plog_damage_met(x->log, x->segment, &place, place.offset);
 }
 

@@ -37,14 +37,16 @@ struct segment {
     uint64_t at;        /* position of its first byte in the log */
     struct index index; /* of an active one always whole */
     bool index_loaded;
-    bool sealed;     /* nothing is appended any more */
-    bool created;    /* the file is there */
-    bool reported;   /* its damage was */
-    bool marked;     /* it has a marker file (corrupt_marks.h) */
-    bool unverified; /* it had one at startup or is suspected, and awaits the scrubber */
-    uint32_t users;  /* jobs that work with it */
-    int file;        /* -1: closed */
-    bool opening;    /* a flush job opens it: the descriptor that writes is the one to keep */
+    bool sealed;        /* nothing is appended any more */
+    bool created;       /* the file is there */
+    bool reported;      /* its damage was */
+    bool marked;        /* it has a marker file (corrupt_marks.h) */
+    bool unverified;    /* it had one at startup or is suspected, and awaits the scrubber */
+    uint32_t rereads;   /* how often it was verified again after a read error */
+    uint64_t reread_us; /* when that is next due (corrupt_marks.h); 0: never */
+    uint32_t users;     /* jobs that work with it */
+    int file;           /* -1: closed */
+    bool opening;       /* a flush job opens it: the descriptor that writes is the one to keep */
     struct list_link file_lru;      /* store.files while open and not in the next list */
     struct list_link unsynced_link; /* store.unsynced_segments: written since its last sync */
     uint64_t needed_from; /* while there: the oldest journal generation with entries it got since */

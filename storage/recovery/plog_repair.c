@@ -32,6 +32,7 @@ struct repairing {
     int64_t delta;        /* internal entries before `entries` */
     struct epochs epochs; /* a copy, which the job owns */
     struct segment_header_anew header;
+    bool is_unreadable;  /* the search has ended at a read error */
     bool header_rebuilt; /* the segment header was rewritten */
     /* The peer's copy, owned by the job; null if the job only locates the corruption. */
     struct bytes entries;
@@ -80,6 +81,7 @@ static enum err look_for_damage(struct repairing *m)
 
     enum err e = segment_scan_open(&scan, m->job.env, m->path, begin, m->place.offset);
     if (e != OK) { /* a file that is missing or cannot be opened is corrupt as a whole */
+        m->is_unreadable = e == ERR_IO;
         return e == ERR_NOT_FOUND || e == ERR_IO ? OK : e;
     }
     while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK &&
@@ -87,7 +89,8 @@ static enum err look_for_damage(struct repairing *m)
         m->place.position = scan.position;
         m->place.offset = scan.offset;
     }
-    if (e == ERR_IO) {
+    m->is_unreadable = e == ERR_IO;
+    if (m->is_unreadable) {
         pass_readable(m, &scan);
     }
     segment_scan_close(&scan);
@@ -269,6 +272,9 @@ static void repair_done(struct store *s, struct store_job *j)
         e = m->segment->log == NULL ? ERR_NOT_FOUND : e; /* deleted or compacted meanwhile */
         l->met.known = m->segment->reported = e == OK;
         l->met.place = m->place;
+        if (e == OK && m->is_unreadable) {
+            corrupt_marks_unreadable(m->segment);
+        }
         e = e == OK ? ERR_CORRUPT : OK;
     } else if (e == OK) {
         l->met.known = m->segment->reported = false;

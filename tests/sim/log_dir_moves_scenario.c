@@ -155,6 +155,15 @@ SCENARIO(log_dir_moves_report_an_unreadable_segment, SIM_FEW_SEEDS)
     script_sleep(m.client, (uint64_t)10 * SECOND_US);
     SCENARIO_CHECK(place_of(replica(&m)) == 1 && plog_has_corruption(replica(&m)->log),
                    "a replica that a move cannot read is not marked as corrupt");
+    script_sleep(m.client, sim_random_below(m.stage.random, (uint64_t)60 * SECOND_US));
+    sim_disk_faults_clear(m.disks[0][1]);
+    if (run->seed % 2 == 0) {
+        (void)script_try_move(m.client, 0, &sole, "/a");
+    }
+    script_sleep(m.client, (uint64_t)100 * SECOND_US);
+    SCENARIO_CHECK(!plog_has_corruption(replica(&m)->log),
+                   "a sole replica stays corrupt, although it can be read again");
+    check_one_copy(&m);
     script_client_end(m.client);
 }
 
