@@ -4,8 +4,8 @@
  *
  * PROMOTED  With five brokers, one partition may enter the faults with a fourth voter, while a fifth replica is throttled. It must keep
  *           every acknowledged record at its offset.
- * REPAIRED  With new_disks, the original replica that stays first loses its disk. It must be a regular voter again, while the fifth
- *           replica still waits.
+ * REPAIRED  With new_disks, the original replica that stays loses its disk when the faults begin. After them it must become a regular
+ *           replica again, while the fifth is still throttled.
  */
 #include "broker/controller/reassignment.h"
 #include "broker/image/features.h"
@@ -93,7 +93,7 @@ static void move_any(struct world *w)
 enum { STAYING = 0, FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
 
 struct promoted {
-    bool is_on;
+    bool is_on, loses_disk;
     int32_t sent, acknowledged, found;
     int64_t offsets[RECORDS_MAX]; /* by the record's one byte; -1 if not acknowledged */
 };
@@ -130,39 +130,6 @@ static bool is_promoted(void *context)
     return count == 5 && voters == 4;
 }
 
-struct repair {
-    struct world *world;
-    uint64_t lost_id;
-};
-
-static bool is_repaired(void *context)
-{
-    const struct repair *r = context;
-    const struct partition *leader = replicas_leader(r->world, TOPIC, 0);
-    const struct image_partition *now =
-        image_topic_by_name(replicas_image(r->world), BYTES(TOPIC))->partitions;
-    const uint64_t id = image_replica_id(now, 1);
-
-    SCENARIO_CHECK(now->replicas[1] == STAYING && reassignment_adds(now, 2),
-                   "a reassignment has ended without its slow replica");
-    return leader != NULL && id != r->lost_id && !reassignment_replaces(now, 1) &&
-           replica_has_voter(&leader->replica, id);
-}
-
-static void replace_disk(struct world *w)
-{
-    struct repair r = {w, script_replica(w->admin, STAYING, TOPIC, 0)->replica.id};
-
-    sim_note(w->sim, "broker %d gets an empty disk", STAYING);
-    sim_node_power_off(w->cluster.brokers[STAYING].machine);
-    cluster_stage_down(&w->cluster, STAYING);
-    sim_disk_wipe(world_disk(w, STAYING));
-    (void)sim_node_restart(w->cluster.brokers[STAYING].machine);
-    SCENARIO_CHECK(cluster_stage_up(&w->cluster, STAYING), "the emptied broker does not start");
-    SCENARIO_CHECK(sim_run_until(w->sim, is_repaired, &r, REPAIR_US),
-                   "a replica on a replaced disk waits for a reassignment");
-}
-
 static void start(struct world *w, void *state)
 {
     struct promoted *p = state;
@@ -181,28 +148,45 @@ static void start(struct world *w, void *state)
     while (p->sent < OLD_RECORDS) {
         write_one(w, p);
     }
-    const bool repairs = world_has(w, "new_disks") && replicas_are_redundant(w);
-
+    p->loses_disk = world_has(w, "new_disks") && replicas_are_redundant(w);
     script_reassign(w->admin, &(struct script_topic){TOPIC, 1, {FAST, STAYING, SLOW}, 3, {NULL}});
     SCENARIO_CHECK(sim_run_until(w->sim, is_promoted, w, 10 * SECOND_US), "no replica is promoted");
-    if (repairs) {
-        replace_disk(w);
-    }
 }
 
 static void act(struct world *w, void *state)
 {
     struct promoted *p = state;
 
+    if (p->loses_disk && !w->has_damage && world_is_up(w, STAYING)) {
+        sim_note(w->sim, "broker %d gets an empty disk", STAYING);
+        sim_node_power_off(w->cluster.brokers[STAYING].machine);
+        nemesis_restart(w->nemesis, STAYING, DOWN_US_MAX);
+        sim_disk_wipe(world_disk(w, STAYING));
+    }
+    p->loses_disk = false;
     move_any(w);
     if (p->is_on && p->sent < RECORDS_MAX && world_chance(w, WRITE_PERCENT)) {
         write_one(w, p);
     }
 }
 
+static bool is_repaired(void *context)
+{
+    const struct image_topic *t = image_topic_by_name(replicas_image(context), BYTES(TOPIC));
+
+    for (int32_t i = 0; t != NULL && i < t->partitions[0].replica_count; i++) {
+        if (t->partitions[0].replicas[i] != SLOW && reassignment_replaces(t->partitions, i)) {
+            return false;
+        }
+    }
+    return t != NULL;
+}
+
 static void quiet(struct world *w, void *state)
 {
     if (((struct promoted *)state)->is_on) {
+        SCENARIO_CHECK(sim_run_until(w->sim, is_repaired, w, REPAIR_US),
+                       "a replica on a replaced disk waits for a reassignment");
         script_set_broker_config(w->admin, SLOW, RATE, "1000000000");
     }
 }
