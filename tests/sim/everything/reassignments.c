@@ -11,10 +11,11 @@
 #include "broker/image/features.h"
 #include "broker/replica/raft_group_internal.h"
 #include "schema/alter_partition_reassignments.h"
+#include "schema/metadata.h"
 #include "tests/sim/everything/replicas.h"
 
 enum { MOVE_PERCENT = 25, CANCEL_PERCENT = 15, DOWN_US_MAX = 5 * SECOND_US };
-enum { REPAIR_US = 60 * SECOND_US };
+enum { REPAIR_US = 60 * SECOND_US, JOIN_SECONDS = 60 };
 
 struct move {
     struct world *world;
@@ -46,7 +47,8 @@ static void interrupt(struct move m)
     }
 }
 
-static void move_any(struct world *w)
+/* Leaves the topic `spared` alone. */
+static void move_any(struct world *w, struct bytes spared)
 {
     const struct image *image = replicas_image(w);
     struct alter_partition_reassignments_request rq;
@@ -60,7 +62,7 @@ static void move_any(struct world *w)
     const int32_t count = t->internal || world_has(w, "level_0") || world_chance(w, 50) ? 3 : 2;
     const int first = world_any_broker(w);
 
-    if (bytes_equal(t->name, BYTES(SOLE_TOPIC))) {
+    if (bytes_equal(t->name, BYTES(SOLE_TOPIC)) || bytes_equal(t->name, spared)) {
         return;
     }
     alter_partition_reassignments_request_init(&rq);
@@ -93,17 +95,19 @@ static void move_any(struct world *w)
 enum { STAYING = 0, FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
 
 struct promoted {
-    bool is_on, loses_disk;
+    bool is_on, loses_disk, keeps_target;
     int32_t sent, acknowledged, found;
     int64_t offsets[RECORDS_MAX]; /* by the record's one byte; -1 if not acknowledged */
 };
 
 static void draw(struct world *w, void *state)
 {
+    struct promoted *p = state;
+
     /* The balancer's part and that of the metadata disk wait for reassignments before the throttle is lifted. */
-    ((struct promoted *)state)->is_on = w->cluster.count > SLOW && !world_has(w, "balancer") &&
-                                        !world_has(w, "metadata_disk") &&
-                                        world_option(w, "promoted", 80);
+    p->is_on = w->cluster.count > SLOW && !world_has(w, "balancer") &&
+               !world_has(w, "metadata_disk") && world_option(w, "promoted", 80);
+    p->keeps_target = p->is_on && world_has(w, "new_disks") && world_option(w, "keeps_target", 50);
 }
 
 static void write_one(struct world *w, struct promoted *p)
@@ -164,7 +168,7 @@ static void act(struct world *w, void *state)
         sim_disk_wipe(world_disk(w, STAYING));
     }
     p->loses_disk = false;
-    move_any(w);
+    move_any(w, p->keeps_target ? BYTES(TOPIC) : BYTES(""));
     if (p->is_on && p->sent < RECORDS_MAX && world_chance(w, WRITE_PERCENT)) {
         write_one(w, p);
     }
@@ -172,7 +176,8 @@ static void act(struct world *w, void *state)
 
 static bool is_repaired(void *context)
 {
-    const struct image_topic *t = image_topic_by_name(replicas_image(context), BYTES(TOPIC));
+    const struct image *image = replicas_image(context);
+    const struct image_topic *t = image == NULL ? NULL : image_topic_by_name(image, BYTES(TOPIC));
 
     for (int32_t i = 0; t != NULL && i < t->partitions[0].replica_count; i++) {
         if (t->partitions[0].replicas[i] != SLOW && reassignment_replaces(t->partitions, i)) {
@@ -182,11 +187,24 @@ static bool is_repaired(void *context)
     return t != NULL;
 }
 
+/* The broker may have got an empty disk just before the faults stopped. */
+static void await_joined(struct world *w, int broker)
+{
+    const struct metadata_request request = {.topics = {NULL, 0}};
+    struct metadata_response response;
+
+    for (int i = 0; !script_try(w->admin, broker, API_METADATA, &request, &response); i++) {
+        SCENARIO_CHECK(i < JOIN_SECONDS, "broker %d does not join the cluster", broker);
+        sim_run_for(w->sim, SECOND_US);
+    }
+}
+
 static void quiet(struct world *w, void *state)
 {
     if (((struct promoted *)state)->is_on) {
         SCENARIO_CHECK(sim_run_until(w->sim, is_repaired, w, REPAIR_US),
                        "a replica on a replaced disk waits for a reassignment");
+        await_joined(w, SLOW);
         script_set_broker_config(w->admin, SLOW, RATE, "1000000000");
     }
 }
