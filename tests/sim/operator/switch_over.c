@@ -35,11 +35,14 @@ static void lose_reversal(struct estate *e, struct site *old)
         "both clusters accept writes");
 }
 
-/* Crashes can leave the compacted mirror more than WINDOW_MS behind. It then stops, because it may have missed a tombstone. */
+/* Crashes can leave the compacted mirror more than WINDOW_MS behind. It then stops, because it may have missed a tombstone.
+ * The expiring mirror stops if the source's retention has deleted records that it lacks. */
 static void repair_mirror(struct estate *e, const char *error)
 {
     if (e->crashes && strstr(error, "because of compacted. The mirror has stopped") != NULL) {
         standby_catch_up(e);
+    } else if (e->crashes && strstr(error, "because of expiring. The mirror has stopped") != NULL) {
+        (void)shell_try(e, e->standby, "link resume dr expiring --accept-loss");
     }
 }
 
