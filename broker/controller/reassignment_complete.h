@@ -10,7 +10,7 @@
 #include "broker/metadata/metadata.h"
 
 /* What a row reports. AlterPartition has a kind other than ROW_COMPLETE in partition_epoch, and then the real partition epoch in
- * leader_epoch. Older controllers ignore a kind that they do not know. */
+ * leader_epoch. Older controllers ignore a kind that they do not know. The REASSIGNED_* values use the same field, so all must differ. */
 enum reassigned_kind {
     ROW_COMPLETE = 0,
     ROW_LOST = -2,     /* the node has lost its replica, and needs a new replica id */

@@ -8,6 +8,7 @@
  *          with that epoch, because an older image may still contain a cancelled reassignment.
  * REJOIN   Replicas that a takeover has left out (broker/controller/takeover.h) become voters again the same way. Those whose
  *          nodes are not alive stay learners, so that the others do not wait for them.
+ * REPAIR   An original replica that stays, but has lost its disk or its vote, becomes a voter first (reassignment_repair.h).
  * RETRY    An unreplicated partition whose disk refuses the change stays unreplicated, and a timer repeats the change.
  * REPORTS  All partitions of a core share one request, with one in flight at a time, because draining a node moves thousands.
  *          A report is repeated until the image reflects it.

@@ -2,7 +2,8 @@
  *
  * The Raft core promotes all learners of a change together. So an original replica that has lost its disk or its vote would wait for the
  * new replicas, which can copy for hours or be down. The leader therefore makes it a voter in a change of its own, and reports that to
- * the controller. A replica that the reassignment removes is not repaired.
+ * the controller. A replica that the reassignment removes is not repaired here; one of two gets its vote back in
+ * broker/replica/raft_group_promotion.c, if it still has its disk.
  *
  * OWNER  The partition's core. Nothing is stored: the next step follows from the metadata and the current members.
  */
