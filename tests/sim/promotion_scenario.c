@@ -11,10 +11,12 @@
 
 enum {
     BROKERS = 6,
+    FULL = 1,
     FAST = 3,
     OTHER = 4,
     SLOW = 5,
     ORIGINALS = 07, /* sets of brokers are bit masks */
+    PAIR = 03,
     WITH_FAST = ORIGINALS | 1 << FAST,
     ROUNDS = 4,
     POLLS = 600,
@@ -29,7 +31,7 @@ struct promoting {
     struct script_client *client;
     const char *topic;
     const char *target; /* one digit per broker; empty to cancel */
-    uint64_t configuration_index;
+    uint64_t configuration_index, demoted_by_us;
     bool is_slow, has_dedup;
 };
 
@@ -262,7 +264,7 @@ SCENARIO(a_replaced_disk_does_not_wait_for_a_stalled_reassignment, SIM_FEW_SEEDS
 
 SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FEW_SEEDS)
 {
-    enum { PAIR = 03, LEAVING = 1 };
+    enum { LEAVING = 1 };
     static const char *const targets[] = {"05", "35", "035"};
     struct promoting m;
 
@@ -300,6 +302,44 @@ SCENARIO(a_new_replica_that_leads_is_in_sync, SIM_FEW_SEEDS)
     takeover_power_off(&m.stage, STAYING);
     await(&m, 1U << FAST);
     takeover_power_on(&m.stage, STAYING);
+    end_with_slow(&m);
+}
+
+/* Another program takes whatever the broker frees. */
+static bool votes_while_full(void *context)
+{
+    enum { SCARCE_BYTES = 700 << 10 }; /* less than followers must leave free */
+    const struct promoting *m = context;
+    const struct sim *sim = m->stage.run->sim;
+    struct sim_disk *disk = sim_node_disk(m->stage.brokers[FULL].machine);
+
+    sim_disk_capacity_set(disk, sim_disk_used(disk) + SCARCE_BYTES);
+    return sim_now(sim) >= m->demoted_by_us && (voters(m) >> FULL & 1) != 0;
+}
+
+SCENARIO(a_full_disk_of_two_gets_no_vote_during_a_stalled_reassignment, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    begin_without_slow(&m, run, "01");
+    move(&m, run->seed % 3 == 0 ? "05" : "015");
+    struct sim_disk *disk = sim_node_disk(m.stage.brokers[FULL].machine);
+
+    /* The broker now needs a new journal file and a new reserve. */
+    cluster_stage_power_cut(&m.stage, FULL);
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_ALLOCATE,
+                                                      .path_part = "/reserve-",
+                                                      .nth = 1,
+                                                      .for_ever = true,
+                                                      .err = ERR_NOSPACE});
+    /* Until its first report of the full disk arrives, the replica may become a voter once more. */
+    m.demoted_by_us = sim_now(run->sim) + 2ULL * SETTLE_US;
+    SCENARIO_CHECK(!sim_run_until(run->sim, votes_while_full, &m, 8ULL * SETTLE_US),
+                   "a replica with a full disk is the second of two voters");
+    SCENARIO_CHECK(voters(&m) == 1, "the other replica does not lead alone");
+    sim_disk_faults_clear(disk);
+    sim_disk_capacity_set(disk, sim_profile_of(run->sim)->capacity_bytes);
+    await(&m, PAIR);
     end_with_slow(&m);
 }
 
