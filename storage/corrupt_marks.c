@@ -96,7 +96,7 @@ void corrupt_marks_unreadable(struct segment *g)
     struct plog *l = g->log;
     const uint64_t pause_us = backoff(REREAD_FIRST_S, REREAD_S_MAX, g->rereads) * US_PER_S;
 
-    if (l != NULL && plog_is_unreplicated(l) && g->reread_us == 0) {
+    if (l != NULL && g->reread_us == 0) {
         g->reread_us = env_now_us(l->store->env) + pause_us;
         corrupt_marks_review_in(l->store, pause_us);
     }

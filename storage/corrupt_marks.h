@@ -21,8 +21,8 @@ struct corrupt_marks {
 void corrupt_marks_load(struct plog *l);
 /* Call after segment.reported has changed. */
 void corrupt_marks_changed(struct store *s);
-/* Call when a read error has made a segment count as corrupt. No other replica repairs an unreplicated log, so its segment is verified
- * again, at growing intervals, until the error has passed. */
+/* Call when a read error has made a segment count as corrupt. There may be no other replica to repair it, so the segment is verified
+ * again, at growing intervals, until it is repaired or the error has passed. */
 void corrupt_marks_unreadable(struct segment *g);
 /* Reviews all logs after this time at the latest. A review also continues their rescans (storage/recovery/rescan.h). */
 void corrupt_marks_review_in(struct store *s, uint64_t wait_us);

@@ -3,6 +3,7 @@
  * The seed decides whether the replica was never moved, was moved, or is the last of three. All of them must behave alike.
  */
 #include "schema/offset_for_leader_epoch.h"
+#include "storage/scrub.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/command.h"
 #include "tests/sim/script_transactions.h"
@@ -163,6 +164,40 @@ SCENARIO(a_corrupt_sole_replica_keeps_the_records_after_a_marker, SIM_FEW_SEEDS)
 
     script_read_all(s.client, &r);
     SCENARIO_CHECK(r.next == END + 1, "the log ends at %" PRId64, r.next);
+    script_client_end(s.client);
+}
+
+static bool is_corrupt(void *context)
+{
+    const struct sole *s = context;
+
+    return plog_has_corruption(script_replica(s->client, 0, TOPIC, 0)->log);
+}
+
+SCENARIO(a_sole_replica_is_intact_again_after_a_read_error, SIM_FEW_SEEDS)
+{
+    struct sole s;
+
+    begin(&s, run);
+    struct sim_node *machine = s.stage.brokers[0].machine;
+
+    cluster_stage_stop(&s.stage, 0);
+    (void)sim_node_restart(machine);
+    start(&s);
+    (void)script_describe(s.client, 0, TOPIC, 0); /* connects again */
+    sim_disk_fault_add(sim_node_disk(machine), &(struct sim_disk_fault){.op = SIM_DISK_READ,
+                                                                        .path_part = "/" TOPIC "/",
+                                                                        .nth = 1,
+                                                                        .for_ever = true,
+                                                                        .err = ERR_IO});
+    SCENARIO_CHECK(sim_run_until(run->sim, is_corrupt, &s, TAKEOVER_PATIENCE_US),
+                   "the scrubber does not report the read error");
+    script_sleep(s.client, SETTLE_US);
+    sim_disk_faults_clear(sim_node_disk(machine));
+    script_sleep(s.client, 6ULL * SETTLE_US);
+    SCENARIO_CHECK(!is_corrupt(&s), "the replica stays corrupt, although it can be read again");
+    SCENARIO_CHECK(check_fetch(&s, FIRST, KAFKA_NONE) == END, "records are missing");
+    check_write(&s, END);
     script_client_end(s.client);
 }
 
