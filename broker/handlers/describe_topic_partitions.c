@@ -26,8 +26,8 @@ struct page {
 static void fill_partition(const struct page *p, const struct image_topic *topic, int32_t index,
                            struct describe_topic_partitions_response_partition *to)
 {
-    struct replicas_view replicas = replicas_view(p->states, p->rq->arena, topic, index);
-    struct leader leader = leader_view(p->rq->core, p->rq->image, topic, index);
+    struct replicas_view replicas = replicas_view(p->rq, p->states, topic, index);
+    struct leader leader = replicas.leader;
 
     to->partition_index = index;
     to->error_code = leader_error(p->rq, leader.broker);

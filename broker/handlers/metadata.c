@@ -73,9 +73,9 @@ static void fill_partitions(struct request *rq, const struct image_topic *topic,
     const struct metadata_state *state = rq->handler_state;
 
     for (int32_t i = 0; i < out->partitions.len; i++) {
-        struct replicas_view replicas = replicas_view(state->brokers, rq->arena, topic, i);
+        struct replicas_view replicas = replicas_view(rq, state->brokers, topic, i);
         struct metadata_response_partition *to = &out->partitions.at[i];
-        struct leader leader = leader_view(rq->core, rq->image, topic, i);
+        struct leader leader = replicas.leader;
         to->partition_index = i;
         to->leader_id = leader.broker;
         to->leader_epoch = leader.epoch;

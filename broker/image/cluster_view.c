@@ -85,20 +85,26 @@ static bool sees_outage(const struct core *c, const struct image *image)
     return silent > 1 || (silent == 1 && count == 2);
 }
 
-struct leader leader_view(const struct core *c, const struct image *image,
-                          const struct image_topic *topic, int32_t partition)
+/* The replicas that a reassignment adds may not vote yet, so the original ones are also counted by themselves. */
+static struct leader leader_view(const struct core *c, const struct image *image,
+                                 const struct image_topic *topic, int32_t partition)
 {
     const struct image_partition *p = &topic->partitions[partition];
     struct leader leader = leader_of(topic, partition);
-    int32_t silent = 0;
+    int32_t silent = 0, originals = 0, silent_originals = 0;
 
     if (leader.broker < 0 || !is_silent(c, leader.broker)) {
         return leader;
     }
     for (int32_t i = 0; i < p->replica_count; i++) {
-        silent += is_silent(c, p->replicas[i]);
+        const bool is_down = is_silent(c, p->replicas[i]);
+
+        silent += is_down;
+        originals += !replica_is_provisional(p, i);
+        silent_originals += is_down && !replica_is_provisional(p, i);
     }
-    if (silent * 2 >= p->replica_count && sees_outage(c, image)) {
+    if ((silent * 2 >= p->replica_count || silent_originals * 2 >= originals) &&
+        sees_outage(c, image)) {
         leader.broker = -1;
     }
     return leader;
@@ -156,14 +162,15 @@ static bool needs_report(const struct broker_states *s, const struct image_parti
     return image_replica_joins(p, at) || (s->has_reports && replica_is_provisional(p, at));
 }
 
-struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
+struct replicas_view replicas_view(const struct request *rq, const struct broker_states *states,
                                    const struct image_topic *topic, int32_t partition)
 {
+    const struct leader leader = leader_view(rq->core, rq->image, topic, partition);
     const struct image_partition *p = &topic->partitions[partition];
     const uint32_t offline = replicas_offline(topic, partition);
     uint32_t behind = replicas_behind(topic, partition) | offline;
     struct int32_array all = {(int32_t *)(uintptr_t)p->replicas, p->replica_count};
-    struct replicas_view out = {.all = all, .in_sync = all, .offline = {NULL, 0}};
+    struct replicas_view out = {.leader = leader, .all = all, .in_sync = all, .offline = {NULL, 0}};
     bool plain = behind == 0;
 
     for (int32_t i = 0; plain && states != NULL && i < all.len; i++) {
@@ -174,21 +181,22 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
     if (plain) {
         return out;
     }
-    out.in_sync = int32_array_new(arena, all.len);
-    out.offline = int32_array_new(arena, all.len);
-    if (arena->exhausted) {
-        return (struct replicas_view){.all = all};
+    out.in_sync = int32_array_new(rq->arena, all.len);
+    out.offline = int32_array_new(rq->arena, all.len);
+    if (rq->arena->exhausted) {
+        return (struct replicas_view){.leader = leader, .all = all};
     }
     out.in_sync.len = out.offline.len = 0;
-    int32_t leader = leader_of(topic, partition).broker;
-    bool is_led =
-        leader >= 0 && !state_of(states, leader).lost; /* if the leader is up, trust its report */
+    const bool is_led = leader.broker >= 0; /* the report of a leader that is named is trusted */
     const uint32_t reported = is_led ? provisional_in_sync(topic, partition) & ~offline : 0;
 
     for (int32_t i = 0; i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);
         bool lost = s.lost && !is_led;
-        const uint32_t in_sync = needs_report(states, p, i) ? reported : ~behind;
+        /* The leader is in sync even if its report omits it, or is for another replica list. */
+        const uint32_t in_sync = all.at[i] == leader.broker   ? ~offline
+                                 : needs_report(states, p, i) ? reported
+                                                              : ~behind;
 
         if (s.alive && !lost && (in_sync >> i & 1) != 0) {
             out.in_sync.at[out.in_sync.len++] = all.at[i];

@@ -24,22 +24,20 @@ struct broker_states;
 /* Returns NULL if the arena is exhausted. */
 struct broker_states *broker_states_of(const struct request *rq);
 
-/* A partition's replicas as reported to clients. */
+/* A partition's leader and replicas as reported to clients. */
 struct replicas_view {
+    /* Like leader_of(), but broker -1 during an outage. An outage means that more than one node is unreachable, and that this core
+     * reaches neither the leader nor a majority of the replicas. There may then be no controller to fence the dead leader. */
+    struct leader leader;
     struct int32_array all;
-    struct int32_array in_sync; /* members on live brokers that do not lag behind the leader */
+    struct int32_array
+        in_sync; /* the leader and the members on live brokers that do not lag behind it */
     struct int32_array offline; /* on brokers that are down or lack the client's listener */
 };
 /* Returns the partition's replica lists. The arrays are read-only, because they may point into the image. If `states` is NULL, all
  * brokers are assumed to be healthy. */
-struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
+struct replicas_view replicas_view(const struct request *rq, const struct broker_states *states,
                                    const struct image_topic *topic, int32_t partition);
-
-/* Like leader_of(), but reports no leader (broker -1) during an outage. An outage means that more than one node is unreachable, and
- * that this core reaches neither the leader nor a majority of the replicas. There may then be no controller to fence the dead
- * leader. */
-struct leader leader_view(const struct core *c, const struct image *image,
-                          const struct image_topic *topic, int32_t partition);
 
 /* Returns the partition's error code for a Metadata response: NONE, or why the client cannot reach the leader. */
 enum kafka_error leader_error(const struct request *rq, int32_t leader);

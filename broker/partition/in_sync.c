@@ -93,7 +93,7 @@ static bool follows_failover(const struct core *c)
 }
 
 /* Returns a bit mask of the provisional replicas that belong in the ISR. As in Kafka, the last one to catch up enters it when the
- * reassignment completes. Tools rely on that: they take a full ISR to mean that no replica is being added.
+ * reassignment completes, or when it leads (cluster_view.c). Tools take a full ISR to mean that no replica is being added.
  * That does not apply while an original replica that stays is behind, because the reassignment then waits for that one. */
 static uint32_t provisional_mask(const struct image_topic *topic, int32_t partition,
                                  uint32_t behind)

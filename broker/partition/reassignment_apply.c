@@ -454,7 +454,8 @@ static void warn_about_wait(const struct partition *p)
     }
 }
 
-/* With de-duplication no new replica is promoted: one that has the whole log may still lack the ids of deleted records. */
+/* With de-duplication no new replica is promoted: one that has the whole log may still lack the ids of deleted records.
+ * A pair only restores the vote of an original replica. Every version can follow that, so it needs no feature level. */
 static void allow_promotion(struct partition *p, const struct image_partition *now)
 {
     uint64_t originals[PARTITION_REPLICA_COUNT_MAX];
@@ -466,9 +467,10 @@ static void allow_promotion(struct partition *p, const struct image_partition *n
         }
     }
     const int32_t added = now->replica_count - count;
+    const bool promotes =
+        added > 1 && p->settings.queue.dedup_ms == 0 && p->core->feature_level >= FEATURE_LEVEL_8;
 
-    if (p->core->feature_level >= FEATURE_LEVEL_8 &&
-        (count == 2 ? added > 0 : added > 1 && p->settings.queue.dedup_ms == 0)) {
+    if (count == 2 ? added > 0 : promotes) {
         replica_promotion_allow(&p->replica, originals, count);
     }
 }

@@ -179,9 +179,9 @@ static void disturb(struct promoting *m)
 }
 
 /* Forms a cluster, moves the partition to `originals`, and switches SLOW off. */
-static void begin_without_slow(struct promoting *m, struct scenario_run *run, const char *originals)
+static void begin_with_settings(struct promoting *m, struct scenario_run *run,
+                                const char *originals, const char *const *settings)
 {
-    static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
     struct sim_profile profile = *sim_profile_of(run->sim);
     int followers[CLUSTER_BROKERS_MAX];
 
@@ -202,6 +202,13 @@ static void begin_without_slow(struct promoting *m, struct scenario_run *run, co
     script_sleep(m->client, SETTLE_US);
     takeover_power_off(&m->stage, SLOW);
     m->is_slow = true;
+}
+
+static void begin_without_slow(struct promoting *m, struct scenario_run *run, const char *originals)
+{
+    static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
+
+    begin_with_settings(m, run, originals, settings);
 }
 
 static void end_with_slow(struct promoting *m)
@@ -266,9 +273,12 @@ SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FE
 {
     enum { LEAVING = 1 };
     static const char *const targets[] = {"05", "35", "035"};
+    static const char *const levels[][5] = {
+        {"weir.balancer.enable", "false", NULL},
+        {"weir.balancer.enable", "false", "weir.feature.level.max", "7", NULL}};
     struct promoting m;
 
-    begin_without_slow(&m, run, "01");
+    begin_with_settings(&m, run, "01", levels[run->seed % COUNT_OF(levels)]);
     move(&m, targets[run->seed % COUNT_OF(targets)]);
     for (int i = 0; i < 2; i++) {
         const int victim = i == 0 ? LEAVING : below(&m, 2);
@@ -287,7 +297,13 @@ SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FE
 
 static bool has_left(void *context)
 {
-    return voters(context) != 0 && (voters(context) & 1U << 0) == 0;
+    const struct partition *p = leader(context);
+    struct raft_view v = {.joint = true};
+
+    if (p != NULL && p->replica.group->raft != NULL) {
+        raft_view(p->replica.group->raft, &v);
+    }
+    return !v.joint && v.configuration_committed && (voters(context) & 1U << 0) == 0;
 }
 
 /* The other replica fails just before the reassignment is reported as complete. */
@@ -301,6 +317,20 @@ SCENARIO(a_new_replica_that_leads_is_in_sync, SIM_FEW_SEEDS)
     SCENARIO_CHECK(sim_run_until(run->sim, has_left, &m, TAKEOVER_PATIENCE_US), "no reassignment");
     takeover_power_off(&m.stage, STAYING);
     await(&m, 1U << FAST);
+    takeover_power_on(&m.stage, STAYING);
+    end_with_slow(&m);
+}
+
+SCENARIO(new_replicas_are_in_sync_while_an_original_is_down, SIM_FEW_SEEDS)
+{
+    enum { STAYING = 1 };
+    struct promoting m;
+
+    begin_without_slow(&m, run, "01");
+    takeover_power_off(&m.stage, STAYING);
+    await(&m, 1U << 0);
+    move(&m, "0134");
+    await(&m, 1U << 0 | 1U << FAST | 1U << OTHER);
     takeover_power_on(&m.stage, STAYING);
     end_with_slow(&m);
 }
@@ -340,6 +370,52 @@ SCENARIO(a_full_disk_of_two_gets_no_vote_during_a_stalled_reassignment, SIM_FEW_
     sim_disk_faults_clear(disk);
     sim_disk_capacity_set(disk, sim_profile_of(run->sim)->capacity_bytes);
     await(&m, PAIR);
+    end_with_slow(&m);
+}
+
+/* script_client.c checks each response. */
+static void poll_all(struct promoting *m, int rounds)
+{
+    enum { PAUSE_US = 2000 };
+
+    for (int i = 0; i < rounds * BROKERS; i++) {
+        if (m->stage.brokers[i % BROKERS].node != NULL) {
+            (void)isr_on(m, i % BROKERS);
+        }
+        script_sleep(m->client, PAUSE_US);
+    }
+}
+
+SCENARIO(the_isr_contains_the_leader_throughout_a_reassignment, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    begin_without_slow(&m, run, "01");
+    move(&m, "34");
+    poll_all(&m, POLLS);
+    end_with_slow(&m);
+}
+
+/* The broker reaches neither SLOW nor the leader, but most replicas. Only a pair depends on its leader for a majority. */
+SCENARIO(a_broker_that_misses_two_nodes_names_a_leader_only_with_its_isr, SIM_FEW_SEEDS)
+{
+    const bool is_pair = run->seed % 2 == 0;
+    struct promoting m;
+
+    begin_without_slow(&m, run, is_pair ? "01" : "012");
+    if (is_pair) {
+        move(&m, "345");
+    }
+    script_sleep(m.client, SETTLE_US);
+    const int serving = script_serving(m.client, m.topic, 0);
+
+    sim_net_cut_both(m.stage.brokers[OTHER].machine, m.stage.brokers[serving].machine);
+    script_sleep(m.client, SETTLE_US);
+    const int32_t named = script_describe(m.client, OTHER, m.topic, 0).leader_id;
+
+    SCENARIO_CHECK(named == (is_pair ? -1 : serving), "broker %d is named as the leader", named);
+    SCENARIO_CHECK(is_pair || isr_on(&m, OTHER) == ORIGINALS, "the ISR is %#x", isr_on(&m, OTHER));
+    sim_net_heal_all(run->sim);
     end_with_slow(&m);
 }
 

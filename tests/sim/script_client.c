@@ -131,6 +131,31 @@ static struct script_request encode(struct script_client *c, int16_t api, const 
         message_bytes(c->arena, api_find(api)->request, version_of(c, api), request), wait_us};
 }
 
+static bool lists(struct int32_array brokers, int32_t broker)
+{
+    for (int32_t i = 0; i < brokers.len; i++) {
+        if (brokers.at[i] == broker) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A leader whose disk has just failed is named until it steps down. */
+static void check_leaders_are_in_sync(const struct metadata_response *rs)
+{
+    for (int32_t i = 0; i < rs->topics.len; i++) {
+        for (int32_t k = 0; k < rs->topics.at[i].partitions.len; k++) {
+            const struct metadata_response_partition *p = &rs->topics.at[i].partitions.at[k];
+
+            SCENARIO_CHECK(p->leader_id < 0 || lists(p->isr_nodes, p->leader_id) ||
+                               lists(p->offline_replicas, p->leader_id),
+                           "the ISR of %.*s[%d] lacks its leader, %d",
+                           BYTES_ARG(rs->topics.at[i].name), p->partition_index, p->leader_id);
+        }
+    }
+}
+
 static bool decode(struct script_client *c, int16_t api, struct bytes body, void *response)
 {
     struct wire_reader r = wire_reader_of(body);
@@ -138,6 +163,9 @@ static bool decode(struct script_client *c, int16_t api, struct bytes body, void
     SCENARIO_CHECK(body.at == NULL || message_read(&r, c->arena, api_find(api)->response,
                                                    version_of(c, api), response) == OK,
                    "the answer to API %d does not parse", api);
+    if (body.at != NULL && api == API_METADATA) {
+        check_leaders_are_in_sync(response);
+    }
     return body.at != NULL;
 }
 

@@ -6,6 +6,7 @@
  *           every acknowledged record at its offset.
  * REPAIRED  With new_disks, the original replica that stays loses its disk when the faults begin. After them it must become a regular
  *           replica again, while the fifth is still throttled.
+ * ISR       With isr_polls, the brokers describe all partitions during the faults. Each ISR must contain its leader (script_client.c).
  */
 #include "broker/controller/reassignment.h"
 #include "broker/image/features.h"
@@ -95,7 +96,7 @@ static void move_any(struct world *w, struct bytes spared)
 enum { STAYING = 0, FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
 
 struct promoted {
-    bool is_on, loses_disk, keeps_target;
+    bool is_on, loses_disk, keeps_target, polls_isr;
     int32_t sent, acknowledged, found;
     int64_t offsets[RECORDS_MAX]; /* by the record's one byte; -1 if not acknowledged */
 };
@@ -108,6 +109,7 @@ static void draw(struct world *w, void *state)
     p->is_on = w->cluster.count > SLOW && !world_has(w, "balancer") &&
                !world_has(w, "metadata_disk") && world_option(w, "promoted", 80);
     p->keeps_target = p->is_on && world_has(w, "new_disks") && world_option(w, "keeps_target", 50);
+    p->polls_isr = world_option(w, "isr_polls", 50);
 }
 
 static void write_one(struct world *w, struct promoted *p)
@@ -157,6 +159,14 @@ static void start(struct world *w, void *state)
     SCENARIO_CHECK(sim_run_until(w->sim, is_promoted, w, 10 * SECOND_US), "no replica is promoted");
 }
 
+static void poll_isr(struct world *w)
+{
+    const struct metadata_request request = {.topics = {NULL, -1}};
+    struct metadata_response response;
+
+    (void)script_try(w->admin, world_any_broker(w), API_METADATA, &request, &response);
+}
+
 static void act(struct world *w, void *state)
 {
     struct promoted *p = state;
@@ -169,6 +179,9 @@ static void act(struct world *w, void *state)
     }
     p->loses_disk = false;
     move_any(w, p->keeps_target ? BYTES(TOPIC) : BYTES(""));
+    if (p->polls_isr) {
+        poll_isr(w);
+    }
     if (p->is_on && p->sent < RECORDS_MAX && world_chance(w, WRITE_PERCENT)) {
         write_one(w, p);
     }
