@@ -113,8 +113,8 @@ def a_full_follower_installs_a_snapshot():
         with Client(other.at) as client:
             assert any(set_groups(client, first, "50000") == "POLICY_VIOLATION" for first in range(0, 3000, 20))
             follower.stop(signal.SIGKILL)
-            for change in range(200):
-                set_groups(client, 0, str(50001 + change))
+            for change in range(200):  # the killed node may have been the controller
+                until(lambda c=change: set_groups(client, 0, str(50001 + c)) == "NONE")
         follower.start()
         until(lambda: "loaded the metadata from a snapshot" in follower.log_while_running(), "the snapshot is installed")
         assert peak_bytes(follower) < 90 * MIB, f"{peak_bytes(follower) // MIB} MiB leave no room for traffic"
