@@ -147,8 +147,12 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
         p->behind = bits_of(now, &s);
     }
     for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
-        if (image_replica_id(now, i) == p->replica.id) {
+        const uint64_t id = image_replica_id(now, i);
+
+        if (id == p->replica.id) {
             p->behind &= ~(1U << i);
+        } else if (!replica_has_voter(&p->replica, id)) { /* a restart forgets the last ISR */
+            p->behind |= 1U << i;
         }
     }
     replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, p->behind);

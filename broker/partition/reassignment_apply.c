@@ -455,20 +455,23 @@ static void warn_about_wait(const struct partition *p)
 }
 
 /* With de-duplication no new replica is promoted: one that has the whole log may still lack the ids of deleted records.
- * A pair only restores the vote of an original replica. Every version can follow that, so it needs no feature level. */
+ * A pair only restores the vote of an original replica. That needs level 8 only for a replaced disk, which the ISR could not show. */
 static void allow_promotion(struct partition *p, const struct image_partition *now)
 {
+    const bool has_reports = p->core->feature_level >= FEATURE_LEVEL_8;
     uint64_t originals[PARTITION_REPLICA_COUNT_MAX];
     int count = 0;
 
     for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
+        if (!has_reports && reassignment_replaces(now, i)) {
+            return;
+        }
         if (!replica_is_provisional(now, i)) {
             originals[count++] = image_replica_id(now, i);
         }
     }
     const int32_t added = now->replica_count - count;
-    const bool promotes =
-        added > 1 && p->settings.queue.dedup_ms == 0 && p->core->feature_level >= FEATURE_LEVEL_8;
+    const bool promotes = has_reports && added > 1 && p->settings.queue.dedup_ms == 0;
 
     if (count == 2 ? added > 0 : promotes) {
         replica_promotion_allow(&p->replica, originals, count);

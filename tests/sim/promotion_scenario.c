@@ -178,6 +178,10 @@ static void disturb(struct promoting *m)
     await(m, WITH_FAST);
 }
 
+static const char *const top_level[] = {"weir.balancer.enable", "false", NULL};
+static const char *const level_7[] = {"weir.balancer.enable", "false", "weir.feature.level.max",
+                                      "7", NULL};
+
 /* Forms a cluster, moves the partition to `originals`, and switches SLOW off. */
 static void begin_with_settings(struct promoting *m, struct scenario_run *run,
                                 const char *originals, const char *const *settings)
@@ -206,9 +210,7 @@ static void begin_with_settings(struct promoting *m, struct scenario_run *run,
 
 static void begin_without_slow(struct promoting *m, struct scenario_run *run, const char *originals)
 {
-    static const char *const settings[] = {"weir.balancer.enable", "false", NULL};
-
-    begin_with_settings(m, run, originals, settings);
+    begin_with_settings(m, run, originals, top_level);
 }
 
 static void end_with_slow(struct promoting *m)
@@ -273,12 +275,9 @@ SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FE
 {
     enum { LEAVING = 1 };
     static const char *const targets[] = {"05", "35", "035"};
-    static const char *const levels[][5] = {
-        {"weir.balancer.enable", "false", NULL},
-        {"weir.balancer.enable", "false", "weir.feature.level.max", "7", NULL}};
     struct promoting m;
 
-    begin_with_settings(&m, run, "01", levels[run->seed % COUNT_OF(levels)]);
+    begin_with_settings(&m, run, "01", run->seed % 2 == 0 ? top_level : level_7);
     move(&m, targets[run->seed % COUNT_OF(targets)]);
     for (int i = 0; i < 2; i++) {
         const int victim = i == 0 ? LEAVING : below(&m, 2);
@@ -292,6 +291,42 @@ SCENARIO(a_replica_of_two_rejoins_a_stalled_reassignment_that_removes_it, SIM_FE
     if (below(&m, 2) == 0) {
         move(&m, "");
     }
+    end_with_slow(&m);
+}
+
+/* No broker could list it in the ISR. */
+SCENARIO(a_replaced_disk_of_two_gets_no_early_vote_below_level_8, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    begin_with_settings(&m, run, "01", level_7);
+    move(&m, "15");
+    cluster_stage_empty(&m.stage, 1);
+    script_sleep(m.client, 4ULL * SETTLE_US);
+    await(&m, 1U << 0);
+    end_with_slow(&m);
+}
+
+SCENARIO(a_restarted_leader_lists_no_learner_in_the_isr, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    begin_without_slow(&m, run, "01");
+    takeover_power_on(&m.stage, SLOW);
+    takeover_power_off(&m.stage, 1);
+    await(&m, 1U << 0);
+    sim_net_cut_both(m.stage.brokers[0].machine, m.stage.brokers[1].machine);
+    takeover_power_on(&m.stage, 1);
+    takeover_power_off(&m.stage, 0);
+    script_sleep(m.client, SETTLE_US);
+    takeover_power_on(&m.stage, 0);
+    takeover_wait_leader(&m.stage, 0);
+    const struct partition *p = leader(&m);
+
+    SCENARIO_CHECK(p != NULL && p->behind == 1U << 1, "the leader reports a learner as in sync");
+    sim_net_heal_all(run->sim);
+    await(&m, PAIR);
+    takeover_power_off(&m.stage, SLOW);
     end_with_slow(&m);
 }
 
