@@ -151,8 +151,8 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
 
         if (id == p->replica.id) {
             p->behind &= ~(1U << i);
-        } else if (!replica_has_voter(&p->replica, id)) { /* a restart forgets the last ISR */
-            p->behind |= 1U << i;
+        } else if (replica_is_replicated(&p->replica) && !replica_has_voter(&p->replica, id)) {
+            p->behind |= 1U << i; /* a restart forgets the last ISR */
         }
     }
     replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, p->behind);

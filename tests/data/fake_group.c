@@ -110,6 +110,13 @@ void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *la
     UNREACHABLE();
 }
 
+bool replica_has_voter(const struct replica *r, uint64_t id)
+{
+    (void)r;
+    (void)id;
+    UNREACHABLE();
+}
+
 void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c)
 {
     (void)g;

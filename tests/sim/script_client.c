@@ -141,14 +141,16 @@ static bool lists(struct int32_array brokers, int32_t broker)
     return false;
 }
 
-/* A leader whose disk has just failed is named until it steps down. */
+/* A leader whose disk has just failed is named until it steps down. Leaders are announced apart from the metadata, so a broker may also
+ * name one that is not in its list of replicas. */
 static void check_leaders_are_in_sync(const struct metadata_response *rs)
 {
     for (int32_t i = 0; i < rs->topics.len; i++) {
         for (int32_t k = 0; k < rs->topics.at[i].partitions.len; k++) {
             const struct metadata_response_partition *p = &rs->topics.at[i].partitions.at[k];
 
-            SCENARIO_CHECK(p->leader_id < 0 || lists(p->isr_nodes, p->leader_id) ||
+            SCENARIO_CHECK(!lists(p->replica_nodes, p->leader_id) ||
+                               lists(p->isr_nodes, p->leader_id) ||
                                lists(p->offline_replicas, p->leader_id),
                            "the ISR of %.*s[%d] lacks its leader, %d",
                            BYTES_ARG(rs->topics.at[i].name), p->partition_index, p->leader_id);
