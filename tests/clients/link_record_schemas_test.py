@@ -30,10 +30,13 @@ def fill(source, subject, topic="pay"):
 
 
 def says(node, text, *command):
-    def has_text():
+    def output():
         done = attempt(node.at, *command)
-        return text in " ".join((done.stdout + done.stderr).split())
-    until(has_text, f"'{text}' from {command}")
+        return " ".join((done.stdout + done.stderr).split())
+    try:
+        until(lambda: text in output(), f"'{text}' from {command}")
+    except AssertionError as e:
+        raise AssertionError(f"{e}; it says: {output()}") from e
 
 
 def an_id_that_means_another_schema_holds_its_records():
