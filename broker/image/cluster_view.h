@@ -27,15 +27,16 @@ struct broker_states *broker_states_of(const struct request *rq);
 /* A partition's leader and replicas as reported to clients. */
 struct replicas_view {
     /* Like leader_of(), but broker -1 during an outage. An outage means that more than one node is unreachable, and that this core
-     * reaches neither the leader nor a majority of the replicas. There may then be no controller to fence the dead leader. */
+     * reaches neither the leader nor a majority of the replicas (with or without those that a reassignment adds). There may then
+     * be no controller to fence the dead leader. */
     struct leader leader;
     struct int32_array all;
     struct int32_array
         in_sync; /* the leader and the members on live brokers that do not lag behind it */
     struct int32_array offline; /* on brokers that are down or lack the client's listener */
 };
-/* Returns the partition's replica lists. The arrays are read-only, because they may point into the image. If `states` is NULL, all
- * brokers are assumed to be healthy. */
+/* Returns the partition's leader and replica lists. The arrays are read-only, because they may point into the image. If `states` is
+ * NULL, all brokers are assumed to be healthy. */
 struct replicas_view replicas_view(const struct request *rq, const struct broker_states *states,
                                    const struct image_topic *topic, int32_t partition);
 

@@ -2,6 +2,7 @@
  *
  * PROMISE  The others become voters and enter the ISR. No broker ever lists the slow one there, and no fault, cancellation or new
  *          target loses a record or leaves a member behind. An original replica that fails meanwhile becomes a voter again.
+ * ISR      It includes the leader and no learner, also after a restart, below feature level 8, and on a broker that misses two nodes.
  */
 #include "broker/checkpoint/cut_ends.h"
 #include "broker/core/node.h"

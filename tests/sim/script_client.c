@@ -13,6 +13,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
 #include "tests/sim/kafka_link.h"
+#include "tools/admin/nodes.h"
 
 enum {
     PORT = 9092,
@@ -131,16 +132,6 @@ static struct script_request encode(struct script_client *c, int16_t api, const 
         message_bytes(c->arena, api_find(api)->request, version_of(c, api), request), wait_us};
 }
 
-static bool lists(struct int32_array brokers, int32_t broker)
-{
-    for (int32_t i = 0; i < brokers.len; i++) {
-        if (brokers.at[i] == broker) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A leader whose disk has just failed is named until it steps down. Leaders are announced apart from the metadata, so a broker may also
  * name one that is not in its list of replicas. */
 static void check_leaders_are_in_sync(const struct metadata_response *rs)
@@ -149,9 +140,9 @@ static void check_leaders_are_in_sync(const struct metadata_response *rs)
         for (int32_t k = 0; k < rs->topics.at[i].partitions.len; k++) {
             const struct metadata_response_partition *p = &rs->topics.at[i].partitions.at[k];
 
-            SCENARIO_CHECK(!lists(p->replica_nodes, p->leader_id) ||
-                               lists(p->isr_nodes, p->leader_id) ||
-                               lists(p->offline_replicas, p->leader_id),
+            SCENARIO_CHECK(!numbers_have(&p->replica_nodes, p->leader_id) ||
+                               numbers_have(&p->isr_nodes, p->leader_id) ||
+                               numbers_have(&p->offline_replicas, p->leader_id),
                            "the ISR of %.*s[%d] lacks its leader, %d",
                            BYTES_ARG(rs->topics.at[i].name), p->partition_index, p->leader_id);
         }
