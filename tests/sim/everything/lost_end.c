@@ -3,10 +3,11 @@
  * The other faults go on. Those that destroy data wait for replicas_are_redundant(), which is false until the partition has recovered
  * and has been given more replicas. With `lost_end_raft`, the partition once had two replicas, so it uses Raft.
  * With `lost_end_copy`, its folder is replaced with an older copy instead of being truncated.
+ * With `lost_end_unreadable`, it stays the sole replica until the faults stop, and then cannot be read for a while.
  *
  * CHECKED  The partition accepts writes again without an operator. It has every kept or newly acknowledged record, and no lost one.
  *          The group, which commits no leader epochs, skips no new record and repeats no kept one.
- *          The leader epoch never decreases, and is higher after the loss.
+ *          The leader epoch never decreases, and is higher after the loss. The replica is intact again once the read errors stop.
  */
 #include "broker/cluster/identity.h"
 #include "broker/cluster/inventory.h"
@@ -14,6 +15,7 @@
 #include "broker/image/features.h"
 #include "storage/recovery/checkpoint.h"
 #include "storage/rollback_guard.h"
+#include "storage/scrub.h"
 #include "storage/segment.h"
 #include "tests/sim/draws.h"
 #include "tests/sim/everything/replicas.h"
@@ -32,12 +34,14 @@ enum {
     DOWN_US_MAX = 3 * SECOND_US,
     RETRY_US = 200 * MS_US,
     FINISH_US_MAX = 120 * SECOND_US,
+    SCRUB_US_MAX = 15 * SECOND_US,
+    REREAD_US_MAX = 60 * SECOND_US,
     FILE_BYTES_MAX = 64 << 20,
 };
 
 struct lost_end {
     enum { OFF, COPYING, AWAITING_LOSS, RECOVERING, CONSUMING, REPLICATING, DONE } phase;
-    bool uses_raft, uses_copy;
+    bool uses_raft, uses_copy, awaits_read_errors;
     struct sim_disk *backup; /* NULL until it has the copy */
     int broker;
     struct plog_key key;
@@ -247,6 +251,37 @@ static void wait_to_retry(struct world *w, const struct lost_end *e, uint64_t si
     sim_run_for(w->sim, RETRY_US);
 }
 
+static bool is_corrupt(void *state)
+{
+    const struct lost_end *e = state;
+    const struct partition *p = script_replica(e->client, e->broker, SOLE_TOPIC, 0);
+
+    return p != NULL && plog_has_corruption(p->log);
+}
+
+static bool is_intact(void *state)
+{
+    return !is_corrupt(state);
+}
+
+/* Fails all reads until the scrubber has noticed. It may not notice, because it skips records that are only in the journal. */
+static void fail_reads(struct world *w, struct lost_end *e)
+{
+    struct sim_disk *disk = world_disk(w, e->broker);
+
+    sim_note(w->sim, "the sole replica on broker %d cannot be read", e->broker);
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_READ,
+                                                      .path_part = "/topics/" SOLE_TOPIC "/",
+                                                      .nth = 1,
+                                                      .for_ever = true,
+                                                      .err = ERR_IO});
+    (void)sim_run_until(w->sim, is_corrupt, e, SCRUB_US_MAX);
+    sim_disk_faults_clear(disk);
+    SCENARIO_CHECK(sim_run_until(w->sim, is_intact, e, REREAD_US_MAX),
+                   "the sole replica stays corrupt, although it can be read again");
+    e->awaits_read_errors = false;
+}
+
 static void draw(struct world *w, void *state)
 {
     struct lost_end *e = state;
@@ -254,6 +289,7 @@ static void draw(struct world *w, void *state)
     e->uses_raft = world_option(w, "lost_end_raft", 50);
     e->kept = world_pick(w, "lost_end_kept", 0, 1, 2, OLD_RECORDS - 1);
     e->uses_copy = e->kept > 0 && world_option(w, "lost_end_copy", 40);
+    e->awaits_read_errors = world_option(w, "lost_end_unreadable", 25);
 }
 
 static void create_topic(struct world *w, struct lost_end *e)
@@ -335,7 +371,8 @@ static void act(struct world *w, void *state)
             world_chance(w, REPLICATE_PERCENT)) {
             e->phase = REPLICATING;
         }
-    } else if (e->phase == REPLICATING && replicas_try_replicate_sole(w, e->broker)) {
+    } else if (e->phase == REPLICATING && !e->awaits_read_errors &&
+               replicas_try_replicate_sole(w, e->broker)) {
         e->phase = DONE;
     }
 }
@@ -347,6 +384,9 @@ static void calm(struct world *w, void *state)
     const uint64_t since_us = sim_now(w->sim);
 
     while (e->phase != OFF && e->phase != DONE) {
+        if (e->phase == REPLICATING && e->awaits_read_errors) {
+            fail_reads(w, e);
+        }
         act(w, e);
         wait_to_retry(w, e, since_us);
     }

@@ -6,14 +6,19 @@
  *           every acknowledged record at its offset.
  * REPAIRED  With new_disks, the original replica that stays loses its disk when the faults begin. After them it must become a regular
  *           replica again, while the fifth is still throttled.
+ * PAIR      With stalled_pair, that partition has two replicas instead, at any feature level, and a throttled one is to replace the
+ *           second. After the faults both must vote again, unless a disk was replaced below level 8. Every broker must list exactly
+ *           the voters in the ISR. A new leader must never report a learner as in sync.
  * ISR       With isr_polls, the brokers describe all partitions during the faults. Each ISR must contain its leader (script_client.c).
  */
 #include "broker/controller/reassignment.h"
 #include "broker/image/features.h"
+#include "broker/image/provisional.h"
 #include "broker/replica/raft_group_internal.h"
 #include "schema/alter_partition_reassignments.h"
 #include "schema/metadata.h"
 #include "tests/sim/everything/replicas.h"
+#include "tests/sim/script_isr.h"
 
 enum { MOVE_PERCENT = 25, CANCEL_PERCENT = 15, DOWN_US_MAX = 5 * SECOND_US };
 enum { REPAIR_US = 60 * SECOND_US, JOIN_SECONDS = 60 };
@@ -93,10 +98,19 @@ static void move_any(struct world *w, struct bytes spared)
 #define TOPIC "promoted"
 #define RATE  "follower.replication.throttled.rate"
 
-enum { STAYING = 0, FAST = 3, SLOW = 4, OLD_RECORDS = 5, RECORDS_MAX = 64, WRITE_PERCENT = 30 };
+enum {
+    STAYING = 0,
+    LEAVING = 1,
+    FAST = 3,
+    SLOW = 4,
+    OLD_RECORDS = 5,
+    RECORDS_MAX = 64,
+    WRITE_PERCENT = 30
+};
 
 struct promoted {
-    bool is_on, loses_disk, keeps_target, polls_isr;
+    bool is_on, is_pair, loses_disk, has_lost_disk, keeps_target, polls_isr;
+    const struct partition *leader; /* of the pair after the last event; only compared */
     int32_t sent, acknowledged, found;
     int64_t offsets[RECORDS_MAX]; /* by the record's one byte; -1 if not acknowledged */
 };
@@ -108,7 +122,9 @@ static void draw(struct world *w, void *state)
     /* The balancer's part and that of the metadata disk wait for reassignments before the throttle is lifted. */
     p->is_on = w->cluster.count > SLOW && !world_has(w, "balancer") &&
                !world_has(w, "metadata_disk") && world_option(w, "promoted", 80);
-    p->keeps_target = p->is_on && world_has(w, "new_disks") && world_option(w, "keeps_target", 50);
+    p->is_pair = p->is_on && !world_has(w, "level_0") && world_option(w, "stalled_pair", 50);
+    p->keeps_target = p->is_pair || (p->is_on && world_has(w, "new_disks") &&
+                                     world_option(w, "keeps_target", 50));
     p->polls_isr = world_option(w, "isr_polls", 50);
 }
 
@@ -124,23 +140,16 @@ static void write_one(struct world *w, struct promoted *p)
 
 static bool is_promoted(void *context)
 {
-    const struct partition *p = replicas_leader(context, TOPIC, 0);
-    struct replica_member members[REPLICA_COUNT_MAX];
-    bool is_settled;
-    const int count = p == NULL ? 0 : replica_members(&p->replica, members, &is_settled);
-    int voters = 0;
-
-    for (int i = 0; i < count; i++) {
-        voters += members[i].voter;
-    }
-    return count == 5 && voters == 4;
+    return __builtin_popcount(script_voters(((struct world *)context)->admin, TOPIC, 0)) == 4;
 }
 
 static void start(struct world *w, void *state)
 {
+    static const struct script_topic promotion = {TOPIC, 1, {FAST, STAYING, SLOW}, 3, {NULL}},
+                                     pair = {TOPIC, 1, {STAYING, SLOW}, 2, {NULL}};
     struct promoted *p = state;
 
-    p->is_on = p->is_on && image_allows(replicas_image(w), FEATURE_LEVEL_8);
+    p->is_on = p->is_pair || (p->is_on && image_allows(replicas_image(w), FEATURE_LEVEL_8));
     if (!p->is_on) {
         return;
     }
@@ -148,15 +157,37 @@ static void start(struct world *w, void *state)
     script_create(w->admin, &(struct script_topic){TOPIC,
                                                    1,
                                                    {0, 1, 2},
-                                                   3,
+                                                   p->is_pair ? 2 : 3,
                                                    {"follower.replication.throttled.replicas",
                                                     "0:4", "retention.ms", "-1"}});
     while (p->sent < OLD_RECORDS) {
         write_one(w, p);
     }
     p->loses_disk = world_has(w, "new_disks") && replicas_are_redundant(w);
-    script_reassign(w->admin, &(struct script_topic){TOPIC, 1, {FAST, STAYING, SLOW}, 3, {NULL}});
-    SCENARIO_CHECK(sim_run_until(w->sim, is_promoted, w, 10 * SECOND_US), "no replica is promoted");
+    script_reassign(w->admin, p->is_pair ? &pair : &promotion);
+    SCENARIO_CHECK(p->is_pair || sim_run_until(w->sim, is_promoted, w, 10 * SECOND_US),
+                   "no replica is promoted");
+}
+
+/* A leader corrects its first report within moments, so this runs after every event. */
+static void watch(struct world *w, void *state)
+{
+    struct promoted *p = state;
+    const struct partition *leader = p->is_pair ? replicas_leader(w, TOPIC, 0) : NULL;
+
+    if (leader != NULL && leader != p->leader) {
+        const struct image_partition *now =
+            image_topic_by_name(leader->core->image, BYTES(TOPIC))->partitions;
+        const uint32_t voters = script_voters(w->admin, TOPIC, 0);
+
+        for (int32_t i = 0; i < now->replica_count; i++) {
+            SCENARIO_CHECK((voters >> now->replicas[i] & 1) != 0 ||
+                               (leader->behind >> i & 1) != 0 || replica_is_provisional(now, i),
+                           "a new leader reports the learner on broker %d as in sync",
+                           now->replicas[i]);
+        }
+    }
+    p->leader = leader;
 }
 
 static void poll_isr(struct world *w)
@@ -176,6 +207,7 @@ static void act(struct world *w, void *state)
         sim_node_power_off(w->cluster.brokers[STAYING].machine);
         nemesis_restart(w->nemesis, STAYING, DOWN_US_MAX);
         sim_disk_wipe(world_disk(w, STAYING));
+        p->has_lost_disk = true;
     }
     p->loses_disk = false;
     move_any(w, p->keeps_target ? BYTES(TOPIC) : BYTES(""));
@@ -212,14 +244,42 @@ static void await_joined(struct world *w, int broker)
     }
 }
 
+static void await_pair(struct world *w, const struct promoted *p)
+{
+    const uint64_t end_us = sim_now(w->sim) + REPAIR_US;
+
+    for (int i = 0; i < w->cluster.count;) {
+        const bool may_wait = p->has_lost_disk && !image_allows(replicas_image(w), FEATURE_LEVEL_8);
+        const uint32_t isr = script_try_isr(w->admin, i, TOPIC, 0),
+                       voters = script_voters(w->admin, TOPIC, 0),
+                       needed = 1U << LEAVING | (may_wait ? 0 : 1U << STAYING);
+
+        if (isr == voters && (voters & needed) == needed) {
+            i++;
+            continue;
+        }
+        SCENARIO_CHECK(sim_now(w->sim) < end_us,
+                       "the pair's voters are %#x, and its ISR on broker %d is %#x", voters, i,
+                       isr);
+        sim_run_for(w->sim, SECOND_US);
+    }
+}
+
 static void quiet(struct world *w, void *state)
 {
-    if (((struct promoted *)state)->is_on) {
+    const struct promoted *p = state;
+
+    if (!p->is_on) {
+        return;
+    }
+    if (p->is_pair) {
+        await_pair(w, p);
+    } else {
         SCENARIO_CHECK(sim_run_until(w->sim, is_repaired, w, REPAIR_US),
                        "a replica on a replaced disk waits for a reassignment");
-        await_joined(w, SLOW);
-        script_set_broker_config(w->admin, SLOW, RATE, "1000000000");
     }
+    await_joined(w, SLOW);
+    script_set_broker_config(w->admin, SLOW, RATE, "1000000000");
 }
 
 static void find(void *context, const struct script_record *r)
@@ -247,5 +307,6 @@ const struct part reassignments_part = {.state_bytes = sizeof(struct promoted),
                                         .draw = draw,
                                         .start = start,
                                         .act = act,
+                                        .watch = watch,
                                         .quiet = quiet,
                                         .verify = verify};
