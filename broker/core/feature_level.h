@@ -21,5 +21,6 @@ enum feature_level {
 };
 
 /* For the message that refuses a feature which the cluster's level does not allow yet. */
-#define FEATURE_LEVEL_ADVICE \
-    "the cluster's feature level is too low: upgrade all nodes and unset weir.feature.level.max"
+#define FEATURE_LEVEL_ADVICE                                                                       \
+    "the cluster's feature level is too low: upgrade all nodes and unset weir.feature.level.max, " \
+    "or wait until all nodes of a new cluster have started"

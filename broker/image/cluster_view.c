@@ -171,7 +171,8 @@ struct replicas_view replicas_view(const struct request *rq, const struct broker
     uint32_t behind = replicas_behind(topic, partition) | offline;
     struct int32_array all = {(int32_t *)(uintptr_t)p->replicas, p->replica_count};
     struct replicas_view out = {.leader = leader, .all = all, .in_sync = all, .offline = {NULL, 0}};
-    bool plain = behind == 0;
+    const bool is_led = leader.broker >= 0; /* the report of a leader that is named is trusted */
+    bool plain = behind == 0 && is_led;
 
     for (int32_t i = 0; plain && states != NULL && i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);
@@ -187,8 +188,7 @@ struct replicas_view replicas_view(const struct request *rq, const struct broker
         return (struct replicas_view){.leader = leader, .all = all};
     }
     out.in_sync.len = out.offline.len = 0;
-    const bool is_led = leader.broker >= 0; /* the report of a leader that is named is trusted */
-    const uint32_t reported = is_led ? provisional_in_sync(topic, partition) & ~offline : 0;
+    const uint32_t reported = provisional_in_sync(topic, partition) & ~offline;
 
     for (int32_t i = 0; i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);
@@ -198,7 +198,7 @@ struct replicas_view replicas_view(const struct request *rq, const struct broker
                                  : needs_report(states, p, i) ? reported
                                                               : ~behind;
 
-        if (s.alive && !lost && (in_sync >> i & 1) != 0) {
+        if (is_led && s.alive && (in_sync >> i & 1) != 0) {
             out.in_sync.at[out.in_sync.len++] = all.at[i];
         }
         if (!s.reachable || lost || (offline >> i & 1) != 0) {

@@ -31,8 +31,9 @@ struct replicas_view {
      * be no controller to fence the dead leader. */
     struct leader leader;
     struct int32_array all;
-    struct int32_array
-        in_sync; /* the leader and the members on live brokers that do not lag behind it */
+    /* The leader and the members on live brokers that do not lag behind it. Empty without a leader, because the replicas that are up
+     * may then lack acknowledged records. */
+    struct int32_array in_sync;
     struct int32_array offline; /* on brokers that are down or lack the client's listener */
 };
 /* Returns the partition's leader and replica lists. The arrays are read-only, because they may point into the image. If `states` is

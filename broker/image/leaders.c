@@ -106,6 +106,13 @@ uint32_t replicas_behind(const struct image_topic *topic, int32_t partition)
     return w == NULL ? 0 : (uint32_t)atomic_load_explicit(&w->behind, memory_order_relaxed);
 }
 
+bool replicas_behind_is_known(const struct image_topic *topic, int32_t partition)
+{
+    struct words *w = words_of(topic, partition);
+
+    return w != NULL && unpacked(atomic_load_explicit(&w->behind, memory_order_relaxed)).epoch >= 0;
+}
+
 void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
                             uint32_t behind)
 {

@@ -25,6 +25,8 @@ void leader_stepped_down(const struct image_topic *topic, int32_t partition, str
 /* Returns a bit mask of the replicas that lag behind the leader, as reported by the newest leader. Bit n is replica n of the
  * image_partition. May be called on any core. */
 uint32_t replicas_behind(const struct image_topic *topic, int32_t partition);
+/* False until a leader has reported that mask, for example after a restart. The mask is then 0. */
+bool replicas_behind_is_known(const struct image_topic *topic, int32_t partition);
 void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
                             uint32_t behind);
 

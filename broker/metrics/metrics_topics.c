@@ -101,32 +101,32 @@ static void write_ranges(const struct metrics_cursor *p, bool ends)
 
 /* A single-node cluster omits the series about replicas. */
 static void write_replicas(const struct metrics_cursor *p,
-                           int64_t (*value)(const struct image_topic *topic, int32_t partition))
+                           int32_t (*value)(const struct metrics_tour *t,
+                                            const struct image_topic *topic, int32_t partition))
 {
     const struct image_topic *topic = image_topic_at(p->tour->image, p->topic_at);
 
     if (image_host_count(p->tour->image) > 1) {
         metrics_text_label(p->text, "topic", topic->name);
         for (int32_t i = 0; i < topic->partition_count; i++) {
-            metrics_text_series(p->text, i, value(topic, i));
+            metrics_text_series(p->text, i, value(p->tour, topic, i));
         }
     }
 }
 
-static int64_t leader_number(const struct image_topic *topic, int32_t partition)
+static int32_t in_sync_number(const struct metrics_tour *t, const struct image_topic *topic,
+                              int32_t partition)
 {
-    return leader_of(topic, partition).broker;
-}
-
-static int64_t in_sync_number(const struct image_topic *topic, int32_t partition)
-{
+    if (metrics_leader(t, topic, partition) < 0) {
+        return 0;
+    }
     return topic->partitions[partition].replica_count -
            __builtin_popcount(replicas_behind(topic, partition));
 }
 
 static void write_leaders(const struct metrics_cursor *p)
 {
-    write_replicas(p, leader_number);
+    write_replicas(p, metrics_leader);
 }
 
 static void write_in_sync(const struct metrics_cursor *p)

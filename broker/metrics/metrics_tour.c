@@ -164,14 +164,16 @@ static void find_oldest_transaction(const struct core *on, struct metrics_tour *
 
 /* ---- partitions ---- */
 
-/* On core 0. Without a controller nobody says that a leader is gone; but this node sees it. */
-static bool is_led(struct core *zero, const struct image *image, const struct image_topic *topic,
-                   int32_t partition)
+int32_t metrics_leader(const struct metrics_tour *t, const struct image_topic *topic,
+                       int32_t partition)
 {
-    const struct image_broker *b = image_broker_find(image, leader_of(topic, partition).broker);
+    const struct core *zero = t->zero;
+    const struct image_broker *b = image_broker_find(t->image, leader_of(topic, partition).broker);
+    const bool is_up =
+        b != NULL && !b->fenced &&
+        (b->id == zero->node->broker_id || zero->peers == NULL || peers_is_alive(zero, b->id));
 
-    return b != NULL && !b->fenced &&
-           (b->id == zero->node->broker_id || zero->peers == NULL || peers_is_alive(zero, b->id));
+    return is_up ? b->id : -1;
 }
 
 static bool is_moving(const struct image_partition *p)
@@ -223,7 +225,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
     struct partition *p = NULL;
 
     if (on->index == 0) {
-        t->replicas.offline += !is_led(on, t->image, topic, t->partition);
+        t->replicas.offline += metrics_leader(t, topic, t->partition) < 0;
     }
     if (core_of_partition(on->node, &topic->id, t->partition) == on->index) {
         p = partition_find(on, &topic->id, t->partition);

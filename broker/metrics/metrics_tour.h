@@ -125,5 +125,9 @@ static inline bool metrics_tour_has_room(struct metrics_tour *t, size_t bytes, s
  * there was no memory, and what was gathered is of no use. */
 void metrics_tour_start(struct core *zero, struct metrics_tour *t,
                         void (*done)(struct metrics_tour *t));
+/* Call on core 0. Returns the partition's leader, or -1 if it has none. A leader that this node cannot reach does not count, because
+ * there may be no controller to fence it. */
+int32_t metrics_leader(const struct metrics_tour *t, const struct image_topic *topic,
+                       int32_t partition);
 /* It is home, or no core runs any more. */
 void metrics_tour_deinit(struct metrics_tour *t);

@@ -140,7 +140,11 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
         return;
     }
     const struct image_partition *now = &topic->partitions[p->key.partition];
-    if (follows_failover(p->core) && !is_new(p)) {
+    const bool is_replicated = replica_is_replicated(&p->replica);
+
+    /* A restart forgets the last ISR. */
+    if (is_replicated && !is_new(p) &&
+        (follows_failover(p->core) || !replicas_behind_is_known(topic, p->key.partition))) {
         struct replica_sync s;
 
         find(p, &s);
@@ -151,8 +155,8 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
 
         if (id == p->replica.id) {
             p->behind &= ~(1U << i);
-        } else if (replica_is_replicated(&p->replica) && !replica_has_voter(&p->replica, id)) {
-            p->behind |= 1U << i; /* a restart forgets the last ISR */
+        } else if (is_replicated && !replica_has_voter(&p->replica, id)) {
+            p->behind |= 1U << i;
         }
     }
     replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, p->behind);

@@ -463,11 +463,13 @@ static void allow_promotion(struct partition *p, const struct image_partition *n
     int count = 0;
 
     for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
-        if (!has_reports && reassignment_replaces(now, i)) {
+        const uint64_t id = image_replica_id(now, i);
+
+        if (!has_reports && reassignment_replaces(now, i) && !replica_has_voter(&p->replica, id)) {
             return;
         }
         if (!replica_is_provisional(now, i)) {
-            originals[count++] = image_replica_id(now, i);
+            originals[count++] = id;
         }
     }
     const int32_t added = now->replica_count - count;

@@ -165,8 +165,7 @@ struct sqs_failure sqs_level_failure(const struct core *c)
     }
     return (struct sqs_failure){
         SQS_UNAVAILABLE,
-        BYTES("The SQS and SNS APIs are not available yet. If the cluster is new, try again when "
-              "all its nodes have started. Otherwise " FEATURE_LEVEL_ADVICE ".")};
+        BYTES("The SQS and SNS APIs are not available yet, because " FEATURE_LEVEL_ADVICE ".")};
 }
 
 void sqs_serve(struct sqs_call *call)

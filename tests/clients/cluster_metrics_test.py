@@ -76,6 +76,10 @@ def a_node_that_is_away_shows(cluster):
     assert total(left, CONTROLLER + "offlinepartitionscount") == 0
     left.pop().end(signal.SIGKILL)
     until(lambda: total(left, CONTROLLER + "offlinepartitionscount") == PARTITIONS)
+    told = numbers(left[0])
+    for i in range(PARTITIONS):
+        label = f'topic="orders",partition="{i}"'
+        assert (told["kafka_topic_partition_leader", label], told["kafka_topic_partition_in_sync_replica", label]) == (-1, 0)
     for member in cluster.members[1:]:
         member.start()
     until(lambda: total(cluster.members, SERVER + "underreplicatedpartitions") == 0)

@@ -67,6 +67,28 @@ SCENARIO(an_empty_disk_is_never_in_sync, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
+SCENARIO(a_restarted_leader_lists_no_stale_voter, SIM_FEW_SEEDS)
+{
+    enum { STALE = 2 };
+    struct cluster_stage s = {.run = run, .count = REPLICAS};
+    struct script_client *c = script_client_begin(&s);
+
+    script_create(c, &(struct script_topic){"t", 1, {0, 1, STALE}, REPLICAS, {NULL}});
+    kill_broker(&s, STALE);
+    sim_run_for(run->sim, NOTICE_US);
+    SCENARIO_CHECK(script_produce(c, script_leader(c, "t", 0), &one_record).error == KAFKA_NONE,
+                   "no record");
+    kill_broker(&s, 0);
+    kill_broker(&s, 1);
+    start_broker(&s, 0);
+    start_broker(&s, 1);
+    const struct partition *p = script_replica(c, script_leader(c, "t", 0), "t", 0);
+
+    SCENARIO_CHECK(p->behind == 1U << STALE, "the leader reports %#x as out of sync", p->behind);
+    start_broker(&s, STALE);
+    script_client_end(c);
+}
+
 /* One follower is slow to open its replica. If it stays silent, it leaves the ISR after all. */
 SCENARIO(a_new_partition_starts_with_all_replicas_in_sync, SIM_FEW_SEEDS)
 {

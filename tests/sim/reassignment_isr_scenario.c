@@ -2,7 +2,9 @@
  *
  * PROMISE  An original replica of two votes again after a restart, but not with a full disk, nor on a replaced disk below feature level 8.
  *          The ISR includes the leader and no learner, also after a restart and on a broker that misses two nodes.
+ *          It is empty without a leader.
  */
+#include "tests/sim/command.h"
 #include "tests/sim/promotion_stage.h"
 
 enum { FULL = 1, PAIR = 03, POLLS = 600 };
@@ -40,6 +42,69 @@ SCENARIO(a_replaced_disk_of_two_gets_no_early_vote_below_level_8, SIM_FEW_SEEDS)
     cluster_stage_empty(&m.stage, 1);
     script_sleep(m.client, 4ULL * SETTLE_US);
     promotion_await(&m, 1U << 0);
+    promotion_end(&m);
+}
+
+static bool has_both_voters(void *context)
+{
+    return promotion_voters(context) == PAIR;
+}
+
+/* A replaced disk does vote early if the reassignment removes no replica. */
+SCENARIO(a_leader_on_a_replaced_disk_restores_the_pair_below_level_8, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    promotion_begin_at_level(&m, run, "01", true);
+    promotion_move(&m, "015");
+    cluster_stage_empty(&m.stage, 1);
+    script_sleep(m.client, 2ULL * SETTLE_US);
+    SCENARIO_CHECK(sim_run_until(run->sim, has_both_voters, &m, TAKEOVER_PATIENCE_US), "no vote");
+    script_sleep(m.client, SETTLE_US);
+    promotion_move(&m, "15");
+    script_sleep(m.client, SETTLE_US);
+    takeover_power_off(&m.stage, 0);
+    promotion_await(&m, 1U << 1);
+    takeover_power_on(&m.stage, 0);
+    promotion_await(&m, PAIR);
+    promotion_end(&m);
+}
+
+/* The replica that is up lacks acknowledged records, and its broker has never received an ISR. */
+SCENARIO(a_partition_without_a_leader_has_an_empty_isr, SIM_FEW_SEEDS)
+{
+    struct promoting m;
+
+    promotion_begin(&m, run, "01");
+    takeover_power_off(&m.stage, 1);
+    promotion_await(&m, 1U << 0);
+    takeover_power_off(&m.stage, 0);
+    takeover_power_on(&m.stage, 1);
+    script_sleep(m.client, 3ULL * SETTLE_US);
+    const struct metadata_response_partition p = script_describe(m.client, 1, m.topic, 0);
+
+    SCENARIO_CHECK(p.leader_id < 0 && p.isr_nodes.len == 0,
+                   "the leader is %d, and the ISR has %d replicas", p.leader_id, p.isr_nodes.len);
+    takeover_power_on(&m.stage, 0);
+    promotion_end(&m);
+}
+
+/* The smaller replication factor limits min.insync.replicas during a reassignment. */
+SCENARIO(health_reports_refused_writes_only_if_a_reassignment_keeps_the_minimum, SIM_FEW_SEEDS)
+{
+    const bool shrinks = run->seed % 2 == 0;
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    struct promoting m;
+
+    promotion_begin(&m, run, "01");
+    promotion_move(&m, shrinks ? "5" : "05");
+    script_set_topic_config(m.client, m.topic, "min.insync.replicas", "2");
+    takeover_power_off(&m.stage, 1);
+    promotion_await(&m, 1U << 0);
+    const char *out = command_run(&how, "cluster health -o jsonl -b 10.0.0.1").out;
+
+    SCENARIO_CHECK((strstr(out, "acks=all is refused") == NULL) == shrinks, "%s", out);
+    takeover_power_on(&m.stage, 1);
     promotion_end(&m);
 }
 

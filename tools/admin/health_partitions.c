@@ -190,6 +190,15 @@ static int32_t new_replicas_up(const struct cluster_nodes *n,
                                              .replica_nodes = move->adding_replicas});
 }
 
+/* The smaller of the replication factors before and after the reassignment. It limits min.insync.replicas. */
+static int32_t smaller_factor(const struct metadata_response_partition *p,
+                              const struct list_partition_reassignments_response_partition *move)
+{
+    return move == NULL
+               ? p->replica_nodes.len
+               : move->replicas.len - MAX(move->adding_replicas.len, move->removing_replicas.len);
+}
+
 /* `move` is the partition's running reassignment, or NULL. */
 static enum condition
 condition_of(const struct cluster_nodes *n, const struct metadata_response_partition *p,
@@ -207,7 +216,7 @@ condition_of(const struct cluster_nodes *n, const struct metadata_response_parti
                : (up - learners) * 2 <= count - learners ? MAJORITY_LOST
                                                          : NOT_ELECTED;
     }
-    if (p->isr_nodes.len < MIN(minimum, count)) {
+    if (p->isr_nodes.len < MIN(minimum, smaller_factor(p, move))) {
         return BELOW_MINIMUM;
     }
     if (p->isr_nodes.len < count) {
