@@ -5,7 +5,7 @@
 #include "broker/core/node.h"
 #include "broker/peers/peers.h"
 #include "schema/init_producer_id.h"
-#include "tests/sim/script_client.h"
+#include "tests/sim/script_isr.h"
 
 enum {
     REPLICAS = 3,
@@ -82,6 +82,12 @@ SCENARIO(a_restarted_leader_lists_no_stale_voter, SIM_FEW_SEEDS)
     kill_broker(&s, 1);
     start_broker(&s, 0);
     start_broker(&s, 1);
+    for (uint32_t polls = 0, isr = 0; isr != 03;
+         polls++) { /* a node learns of the leader before it learns of the ISR */
+        isr = script_try_isr(c, (int)(run->seed % 2), "t", 0);
+        SCENARIO_CHECK((isr >> STALE & 1) == 0 && polls < 20 * POLLS_MAX, "the ISR is %#x", isr);
+        sim_run_for(run->sim, POLL_US / 20);
+    }
     const struct partition *p = script_replica(c, script_leader(c, "t", 0), "t", 0);
 
     SCENARIO_CHECK(p->behind == 1U << STALE, "the leader reports %#x as out of sync", p->behind);

@@ -70,17 +70,50 @@ SCENARIO(a_leader_on_a_replaced_disk_restores_the_pair_below_level_8, SIM_FEW_SE
     promotion_end(&m);
 }
 
-/* The replica that is up lacks acknowledged records, and its broker has never received an ISR. */
+/* Only broker 1 has a running replica. It lacks acknowledged records, and its broker has never received an ISR. */
+static void begin_leaderless(struct promoting *m, struct scenario_run *run)
+{
+    promotion_begin(m, run, "01");
+    takeover_power_off(&m->stage, 1);
+    promotion_await(m, 1U << 0);
+    takeover_power_off(&m->stage, 0);
+    takeover_power_on(&m->stage, 1);
+    script_sleep(m->client, 3ULL * SETTLE_US);
+}
+
+SCENARIO(a_drain_and_a_new_replication_factor_wait_for_a_partition_without_a_leader, SIM_FEW_SEEDS)
+{
+    enum { REQUESTS_MAX = 100 };
+    const char *line =
+        run->seed % 2 == 0 ? "cluster drain 1 --yes" : "topic alter " NODE_TOPIC " -r 3";
+    struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"),
+                          .arena = run->arena,
+                          .dies_at = REQUESTS_MAX};
+    struct promoting m;
+
+    begin_leaderless(&m, run);
+    for (int i = 0; i < 3; i++) { /* in the end, only this partition is left */
+        const struct command_result r = command_run(&how, "%s -b 10.0.0.3", line);
+
+        SCENARIO_CHECK(r.status == COMMAND_KILLED, "the command ends with status %d: %s", r.status,
+                       r.err);
+    }
+    const char *err = command_run(&how, "%s --dry-run -b 10.0.0.3", line).err;
+
+    SCENARIO_CHECK(strstr(err, "no leader") != NULL, "the dry run says: %s", err);
+    takeover_power_on(&m.stage, 0);
+    takeover_power_on(&m.stage, SLOW);
+    how.dies_at = 0;
+    SCENARIO_CHECK(command_run(&how, "%s -b 10.0.0.3", line).status == 0, "the command fails");
+    takeover_power_off(&m.stage, SLOW);
+    promotion_end(&m);
+}
+
 SCENARIO(a_partition_without_a_leader_has_an_empty_isr, SIM_FEW_SEEDS)
 {
     struct promoting m;
 
-    promotion_begin(&m, run, "01");
-    takeover_power_off(&m.stage, 1);
-    promotion_await(&m, 1U << 0);
-    takeover_power_off(&m.stage, 0);
-    takeover_power_on(&m.stage, 1);
-    script_sleep(m.client, 3ULL * SETTLE_US);
+    begin_leaderless(&m, run);
     const struct metadata_response_partition p = script_describe(m.client, 1, m.topic, 0);
 
     SCENARIO_CHECK(p.leader_id < 0 && p.isr_nodes.len == 0,

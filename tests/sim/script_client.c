@@ -145,6 +145,9 @@ static void check_leaders_are_in_sync(const struct metadata_response *rs)
                                numbers_have(&p->offline_replicas, p->leader_id),
                            "the ISR of %.*s[%d] lacks its leader, %d",
                            BYTES_ARG(rs->topics.at[i].name), p->partition_index, p->leader_id);
+            SCENARIO_CHECK(p->error_code != KAFKA_LEADER_NOT_AVAILABLE || p->isr_nodes.len == 0,
+                           "%.*s[%d] has an ISR, but no leader", BYTES_ARG(rs->topics.at[i].name),
+                           p->partition_index);
         }
     }
 }

@@ -88,14 +88,15 @@ int intent_plan(struct cli *c, struct intent *i)
     if (preview->error_code != KAFKA_POLICY_VIOLATION) {
         CLI_TRY(cli_check_kafka(c, bytes_of(c->command->verb), preview->error_code,
                                 preview->error_message));
-    } else if (i->request.force) {
-        cli_note(c, "warning: %.*s", BYTES_ARG(preview->error_message));
-    } else {
+    } else if (!i->request.force) {
         cli_note(
             c, "%.*s\n  nothing was moved; --force would move only the replicas that have a place:",
             BYTES_ARG(preview->error_message));
         print_nodes(c, cli_err(c), preview);
         return CLI_REFUSED;
+    }
+    if (preview->error_message.len > 0) {
+        cli_note(c, "warning: %.*s", BYTES_ARG(preview->error_message));
     }
     warn_of_full_disks(c, preview);
     return take_moves(c, i);
@@ -129,10 +130,21 @@ static int run_without_balancer(struct cli *c, const struct intent *i)
     return i->preview.error_code == KAFKA_NONE ? CLI_OK : CLI_PARTLY;
 }
 
+/* A message without an error names an obstacle that may pass, such as a partition without a leader. The plan omits the moves that it
+ * blocks, so only the controller can tell whether a drain or a new replication factor needs them. */
+static bool has_no_work(const struct intent *i)
+{
+    const bool may_be_blocked =
+        i->preview.error_message.len > 0 &&
+        (i->request.action == BALANCER_DRAIN || i->request.action == BALANCER_SET_FACTOR);
+
+    return i->plan.count == 0 && i->preview.error_code == KAFKA_NONE && !may_be_blocked;
+}
+
 int intent_run(struct cli *c, struct intent *i)
 {
     const struct alter_balancer_request *rq = &i->request;
-    const bool is_reached = i->plan.count == 0 && i->preview.error_code == KAFKA_NONE;
+    const bool is_reached = has_no_work(i);
 
     if (is_reached && rq->action != BALANCER_SET_FACTOR) {
         cli_note(c, "no replicas need to move");
