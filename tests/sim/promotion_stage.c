@@ -1,4 +1,7 @@
-/* tests/sim/promotion_stage.c: a cluster of six brokers in which one partition is reassigned. */
+/* tests/sim/promotion_stage.c: a cluster of six brokers in which one partition is reassigned.
+ *
+ * Every poll of the ISR also checks that the slow broker is not in it, so that all scenarios test this.
+ */
 #include "tests/sim/promotion_stage.h"
 
 #include "tests/sim/script_isr.h"

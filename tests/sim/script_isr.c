@@ -1,4 +1,7 @@
-/* tests/sim/script_isr.c: reads the voters from the leader's memory, and the ISR from a Metadata response. */
+/* tests/sim/script_isr.c: reads the voters from the leader's memory, and the ISR from a Metadata response.
+ *
+ * The two differ for a moment after each change, so a caller that compares them must poll.
+ */
 #include "tests/sim/script_isr.h"
 
 #include "broker/partition/partition.h"
