@@ -339,6 +339,43 @@ SCENARIO(tiering_empty_node_is_recorded_as_new_at_its_first_startup, SIM_FEW_SEE
     end(s);
 }
 
+static void hold_at_level_4(struct cluster_stage *s, int broker)
+{
+    cluster_stage_configure(s, broker, "weir.feature.level.max", "4");
+    cluster_stage_configure(s, broker, "weir.remote.heartbeat.interval.ms", "4000");
+}
+
+static bool has_heartbeat(void *context)
+{
+    const struct bucket *b = context;
+
+    for (uint32_t i = 0; i < bucket_object_count(b); i++) {
+        if (bytes_ends_with(bucket_key_at(b, i), BYTES("/heartbeat"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* No node has had access yet, and below feature level 5 a heartbeat does not list its cluster's processes. */
+SCENARIO(tiering_new_cluster_that_stops_after_its_first_heartbeat_is_no_copy, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin_with(run, 3, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, 3, {TIERED_FOR_EVER}},
+                   hold_at_level_4);
+
+    SCENARIO_CHECK(sim_run_until(s->sim, has_heartbeat, s->model.bucket, LONG_WATCH_US),
+                   "no heartbeat");
+    set_down(s, true);
+    run_for(s, SECOND_US);
+    all_off(s);
+    set_down(s, false);
+    all_on(s);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    archive(s, 1);
+    end(s);
+}
+
 /* Without a tiered topic there is nothing to reclaim. */
 SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SEEDS)
 {
