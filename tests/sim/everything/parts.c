@@ -5,7 +5,7 @@
 #include "tests/sim/everything/world.h"
 
 extern const struct part tenants_part;
-extern const struct part many_nodes_part, many_cores_part, balancer_part, voters_part;
+extern const struct part many_nodes_part, many_cores_part, balancer_part, voters_part, drains_part;
 extern const struct part backup_part, log_dirs_part, metadata_disk_part, lost_end_part;
 extern const struct part settings_part, levels_part, logins_part, switches_part, stream_part,
     idle_part, compaction_part, retention_part, tiering_part, transactions_part, streams_part,
@@ -42,6 +42,7 @@ const struct part_row part_rows[] = {
     {.name = "two_replicas",   .percent = 30,  .excludes = "level_0"},
     {.name = "balancer",       .percent = 20,  .part = &balancer_part, .excludes = "level_0"},
     {.name = "voters",         .percent = 25,  .part = &voters_part, .needs = "balancer"},
+    {.name = "drains",         .percent = 35,  .part = &drains_part, .needs = "balancer", .excludes = "voters"},
     {.name = "settings",       .percent = 100, .part = &settings_part},
     {.name = "levels",         .percent = 100, .part = &levels_part},
     {.name = "logins",         .percent = 60,  .part = &logins_part, .excludes = "level_0"},
