@@ -87,13 +87,6 @@ static bool has_missed_heartbeats(const struct store_claim *claim)
            claim->read.written_ms - tolerated_ms > directory_heartbeat_ms(claim->store.task.core);
 }
 
-/* A new cluster can stop after it has written its first heartbeat, but before it has read it back. */
-static bool has_written_heartbeat(const struct store_claim *claim)
-{
-    return claim->is_readable &&
-           claim->read.written_ms == directory_heartbeat_ms(claim->store.task.core);
-}
-
 enum claim_evidence claim_own_evidence(const struct store_claim *claim)
 {
     const bool has_ids = claim->read.processes.len > 0;
@@ -104,9 +97,8 @@ enum claim_evidence claim_own_evidence(const struct store_claim *claim)
         return is_listed || !has_ids ? EVIDENCE_ORIGINAL : EVIDENCE_HAD_ACCESS;
     case LOCATION_UNKNOWN: /* without ids, an upgraded node cannot show more */
         return is_listed ? EVIDENCE_ORIGINAL : has_ids ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
-    case LOCATION_NEW:
-        return is_listed || (!has_ids && has_written_heartbeat(claim)) ? EVIDENCE_HAD_ACCESS
-                                                                       : EVIDENCE_NONE;
+    case LOCATION_NEW: /* being listed proves nothing, because a copy knows the same runs */
+        return EVIDENCE_NONE;
     case LOCATION_MOVED:
         return has_missed_heartbeats(claim) ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
     case LOCATION_MOVED_COPY:

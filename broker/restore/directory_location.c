@@ -1,5 +1,5 @@
 /* broker/restore/directory_location.c: the file has one line: the location's CRC-32C in hexadecimal, the heartbeat's timestamp, and
- * the state if the checksum does not tell it.
+ * the state if the checksum does not tell it. With LOCATION_UNKNOWN, the checksum is that of the first startup after the upgrade.
  *
  * The first startup removes the signs of a copy (broker/cluster/copy_detection.h), so the file keeps that finding.
  */
@@ -10,8 +10,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/config/config.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
+#include "broker/image/internal_topics.h"
 #include "broker/objects/object_store.h"
 #include "broker/peers/peer_history.h"
 
@@ -90,13 +92,16 @@ static void saved(struct core *c, struct core_job *job)
 static void note(struct directory_location *l, enum location_finding finding)
 {
     const enum location_state old = l->state;
+    const bool has_moved =
+        old == LOCATION_MOVED || (old == LOCATION_UNKNOWN && l->saved != l->here);
 
     if (finding == LOCATION_IS_DECIDED) {
         l->saved = l->here;
         l->state = LOCATION_SAME;
     } else if (finding == LOCATION_IS_MARKED && old != LOCATION_SAME) {
+        l->saved = old == LOCATION_UNKNOWN ? 0 : l->saved; /* it has had no access there */
         l->state = LOCATION_MARKED_COPY;
-    } else if (finding == LOCATION_IS_COPY && old == LOCATION_MOVED) {
+    } else if (finding == LOCATION_IS_COPY && has_moved) {
         l->state = LOCATION_MOVED_COPY;
     }
     l->is_dirty |= l->state != old;
@@ -111,11 +116,20 @@ static void parse(struct directory_location *l, const char *text)
     l->saved = (uint32_t)strtoul(text, &rest, HEXADECIMAL);
     l->heartbeat_ms = strtoll(rest, &rest, DECIMAL);
     l->state = l->saved == l->here ? LOCATION_SAME : LOCATION_MOVED;
-    for (size_t i = 0; l->saved != l->here && i < COUNT_OF(suffixes); i++) {
-        if (suffixes[i] != NULL && bytes_starts_with(bytes_of(rest), bytes_of(suffixes[i]))) {
+    for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+        if ((l->saved != l->here || i == LOCATION_UNKNOWN) && suffixes[i] != NULL &&
+            bytes_starts_with(bytes_of(rest), bytes_of(suffixes[i]))) {
             l->state = (enum location_state)i;
         }
     }
+}
+
+/* The metadata is incomplete during its repair, and until a clustered node has registered. */
+static bool has_no_original(const struct core *c)
+{
+    return object_store_exists(c->node) && !c->node->repairs &&
+           (!c->node->options.clustered || registration_is_known(c)) &&
+           image_topic_by_name(c->image, REMOTE_STATE_TOPIC) == NULL;
 }
 
 enum err directory_location_open(struct core *c)
@@ -145,14 +159,16 @@ enum err directory_location_open(struct core *c)
     parse(l, text);
     if (e == ERR_NOT_FOUND) {
         l->state = is_new ? LOCATION_NEW : LOCATION_UNKNOWN;
-        l->is_dirty = is_new;
+        l->saved = is_new ? 0 : l->here;
+        l->is_dirty = true;
     }
     note(l, LOCATION_UNDECIDED);
-    if (n->is_restoring) {
+    if (n->is_restoring || has_no_original(c)) {
         note(l, LOCATION_IS_DECIDED);
     } else if (n->history != NULL && n->history->is_on_copy) {
         /* A backup from an older release may have been put back in place. */
-        note(l, l->state == LOCATION_UNKNOWN ? LOCATION_IS_DECIDED : LOCATION_IS_COPY);
+        note(l, l->state == LOCATION_UNKNOWN && l->saved == l->here ? LOCATION_IS_DECIDED
+                                                                    : LOCATION_IS_COPY);
     }
     if (l->is_dirty) {
         prepare_text(l);
@@ -191,6 +207,14 @@ void directory_location_update(struct core *c, enum location_finding finding)
         l->is_saving = true;
         l->job = (struct core_job){.job = {.run = save, .home = c->poller}, .done = saved};
         env_job_submit(c->env, l->lane, &l->job.job);
+    }
+}
+
+void directory_location_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    if (c->location != NULL && c->image != NULL && has_no_original(c)) {
+        directory_location_update(c, LOCATION_IS_DECIDED);
     }
 }
 

@@ -5,7 +5,8 @@
  * container gets a new host name whenever it is created. Together with a sign of a copy, it means that the original may still exist.
  * store_claim.h then leaves the store to the original.
  *
- * `weir cluster restore` makes the present location the saved one. The functions run on core 0.
+ * The present location also becomes the saved one after `weir cluster restore`, and while the cluster has no __remote_log_state. The id
+ * of that topic names the heartbeat, so a cluster without it has no original. The functions run on core 0.
  */
 #pragma once
 
@@ -13,8 +14,8 @@
 
 enum location_state {
     LOCATION_SAME,
-    LOCATION_UNKNOWN, /* there is no file: the directory is from an older release, or has never used a store */
-    LOCATION_NEW, /* the directory began empty in a cluster, and has never had access */
+    LOCATION_UNKNOWN, /* the directory is from an older release, and has had no access since */
+    LOCATION_NEW,     /* the directory began empty in a cluster, and has never had access */
     LOCATION_MOVED,
     LOCATION_MOVED_COPY, /* it has moved, and was recognized as a copy in this run or an earlier one */
     LOCATION_MARKED_COPY, /* it is not in its place, and the metadata has had a mark that an operator can remove */
@@ -30,6 +31,7 @@ enum location_finding {
 /* Module hooks. Opening blocks, and may write the file. It fails only with ERR_NOMEM: a disk error is logged, and
  * directory_location_update() repeats the write. */
 enum err directory_location_open(struct core *c);
+void directory_location_image_changed(struct core *c, const struct image *old);
 void directory_location_free(struct core *c);
 
 /* The following need an object store. */
