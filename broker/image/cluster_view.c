@@ -162,24 +162,15 @@ static bool needs_report(const struct broker_states *s, const struct image_parti
     return image_replica_joins(p, at) || (s->has_reports && replica_is_provisional(p, at));
 }
 
-/* A node learns of a leader just before its first report. Until then, only the followers of a new partition count as in sync. */
-static uint32_t behind_view(const struct image_topic *topic, int32_t partition,
-                            struct leader leader)
-{
-    enum { FIRST_LEADER_EPOCH = 2 };
-
-    return leader.epoch <= FIRST_LEADER_EPOCH || replicas_behind_is_known(topic, partition)
-               ? replicas_behind(topic, partition)
-               : UINT32_MAX;
-}
-
 struct replicas_view replicas_view(const struct request *rq, const struct broker_states *states,
                                    const struct image_topic *topic, int32_t partition)
 {
     const struct leader leader = leader_view(rq->core, rq->image, topic, partition);
     const struct image_partition *p = &topic->partitions[partition];
     const uint32_t offline = replicas_offline(topic, partition);
-    const uint32_t behind = behind_view(topic, partition, leader) | offline;
+    const uint32_t behind = replicas_behind_is_awaited(topic, partition)
+                                ? UINT32_MAX
+                                : replicas_behind(topic, partition) | offline;
     struct int32_array all = {(int32_t *)(uintptr_t)p->replicas, p->replica_count};
     struct replicas_view out = {.leader = leader, .all = all, .in_sync = all, .offline = {NULL, 0}};
     /* The report of a leader that is named is trusted. */

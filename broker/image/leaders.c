@@ -14,6 +14,7 @@
 
 #include <stdatomic.h>
 
+enum { EPOCH_UNREPORTED = -2, EPOCH_AWAITED = -1 }; /* of `behind`, before the first report */
 enum { MASK_BITS = 16 };
 _Static_assert((int)PARTITION_REPLICA_COUNT_MAX <= MASK_BITS,
                "a report has a bit for each replica");
@@ -111,6 +112,19 @@ bool replicas_behind_is_known(const struct image_topic *topic, int32_t partition
     struct words *w = words_of(topic, partition);
 
     return w != NULL && unpacked(atomic_load_explicit(&w->behind, memory_order_relaxed)).epoch >= 0;
+}
+
+void replicas_behind_await(const struct image_topic *topic, int32_t partition)
+{
+    replicas_behind_update(topic, partition, EPOCH_AWAITED, 0);
+}
+
+bool replicas_behind_is_awaited(const struct image_topic *topic, int32_t partition)
+{
+    struct words *w = words_of(topic, partition);
+
+    return w != NULL &&
+           unpacked(atomic_load_explicit(&w->behind, memory_order_relaxed)).epoch == EPOCH_AWAITED;
 }
 
 void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
@@ -218,7 +232,7 @@ struct leaders *leaders_grown(struct leaders *old, int32_t count)
     l->before = old;
     for (int32_t i = 0; i < l->count; i++) {
         atomic_init(&l->at[i].leader, packed((struct leader){-1, -1}));
-        atomic_init(&l->at[i].behind, packed((struct leader){0, -1}));
+        atomic_init(&l->at[i].behind, packed((struct leader){0, EPOCH_UNREPORTED}));
         atomic_init(&l->at[i].offline, packed((struct leader){0, -1}));
         atomic_init(&l->at[i].provisional, packed((struct leader){0, -1}));
     }

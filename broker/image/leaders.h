@@ -27,6 +27,9 @@ void leader_stepped_down(const struct image_topic *topic, int32_t partition, str
 uint32_t replicas_behind(const struct image_topic *topic, int32_t partition);
 /* False until a leader has reported that mask, for example after a restart. The mask is then 0. */
 bool replicas_behind_is_known(const struct image_topic *topic, int32_t partition);
+/* Notes that the partition is not new, so that nothing may be assumed about its followers until the first report. */
+void replicas_behind_await(const struct image_topic *topic, int32_t partition);
+bool replicas_behind_is_awaited(const struct image_topic *topic, int32_t partition);
 void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
                             uint32_t behind);
 

@@ -111,10 +111,15 @@ void partition_log_moved(void *context, enum err e)
 
 void partition_publish_leader(struct partition *p, const struct image_topic *topic)
 {
+    enum { FIRST_LEADER_EPOCH = 2 };
     const struct replica_role *role = &p->replica.role;
 
     leader_updates_role_changed(p);
     if (role->leader >= 0) {
+        /* A follower learns of its leader just before the leader's first report of the ISR. */
+        if (role->epoch > FIRST_LEADER_EPOCH || plog_end(p->log) > 0) {
+            replicas_behind_await(topic, p->key.partition);
+        }
         leader_update_known(topic, p->key.partition, (struct leader){role->leader, role->epoch});
     } else {
         leader_stepped_down(topic, p->key.partition,

@@ -95,6 +95,31 @@ SCENARIO(a_restarted_leader_lists_no_stale_voter, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
+/* The partition keeps its first leader, whose epoch is that of a new partition. */
+SCENARIO(a_restarted_follower_lists_no_stale_voter, SIM_FEW_SEEDS)
+{
+    enum { RESTARTED = 1, STALE = 2, NODES = 5 };
+    static const char *const settings[] = {"broker.session.timeout.ms", "600000", NULL};
+    struct cluster_stage s = {.run = run, .count = NODES, .settings = settings};
+    struct script_client *c = script_client_begin(&s);
+
+    script_create(c, &(struct script_topic){"t", 1, {0, RESTARTED, STALE}, REPLICAS, {NULL}});
+    sim_run_for(run->sim, NOTICE_US);
+    kill_broker(&s, STALE);
+    sim_run_for(run->sim, NOTICE_US);
+    SCENARIO_CHECK(script_produce(c, script_leader(c, "t", 0), &one_record).error == KAFKA_NONE,
+                   "no record");
+    kill_broker(&s, RESTARTED);
+    start_broker(&s, RESTARTED);
+    for (uint32_t polls = 0, isr = 0; isr != 03; polls++) {
+        isr = script_try_isr(c, RESTARTED, "t", 0);
+        SCENARIO_CHECK((isr >> STALE & 1) == 0 && polls < 20 * POLLS_MAX, "the ISR is %#x", isr);
+        sim_run_for(run->sim, POLL_US / 20);
+    }
+    start_broker(&s, STALE);
+    script_client_end(c);
+}
+
 /* One follower is slow to open its replica. If it stays silent, it leaves the ISR after all. */
 SCENARIO(a_new_partition_starts_with_all_replicas_in_sync, SIM_FEW_SEEDS)
 {
