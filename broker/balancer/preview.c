@@ -12,16 +12,43 @@
 
 enum { LISTED_MOVES_MAX = 10000 };
 
-static bool refuses(const struct proposal *p, const struct planner_refusal *r)
+/* In the order in which the message prefers them. */
+enum relevance { OBSTACLE_OF_OTHERS, OBSTACLE_MAY_PASS, OBSTACLE_REFUSES };
+
+static bool is_own(const struct proposal *p, const struct planner_refusal *r)
 {
-    if (r->obstacle != PLANNER_TOO_FEW_NODES && r->obstacle != PLANNER_NO_SPACE) {
-        return false;
-    }
     if (r->reason == PLANNER_REASON_REPLICA_COUNT) {
         return p->action == BALANCER_SET_FACTOR;
     }
     return p->action == BALANCER_DRAIN && r->node == p->node &&
            r->reason != PLANNER_REASON_DISK_FULL;
+}
+
+static enum relevance relevance_of(const struct proposal *p, const struct planner_refusal *r)
+{
+    if (!is_own(p, r)) {
+        return OBSTACLE_OF_OTHERS;
+    }
+    return r->obstacle == PLANNER_TOO_FEW_NODES || r->obstacle == PLANNER_NO_SPACE
+               ? OBSTACLE_REFUSES
+               : OBSTACLE_MAY_PASS;
+}
+
+static void name_obstacle(const struct proposal *p, const struct planner_plan *plan,
+                          struct arena *arena, struct alter_balancer_response *out)
+{
+    const struct planner_refusal *best = NULL;
+
+    for (int32_t i = 0; i < plan->refusal_count; i++) {
+        if (best == NULL || relevance_of(p, &plan->refusals[i]) > relevance_of(p, best)) {
+            best = &plan->refusals[i];
+        }
+    }
+    if (best != NULL) {
+        out->error_code =
+            relevance_of(p, best) == OBSTACLE_REFUSES ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
+        out->error_message = planner_refusal_text(best, arena);
+    }
 }
 
 static int compare_moves(const void *a, const void *b)
@@ -112,13 +139,7 @@ preview_new(const struct observation *seen, const struct proposal *proposal, str
         return NULL;
     }
     alter_balancer_response_init(out);
-    for (int32_t i = 0; i < plan.refusal_count && out->error_code == KAFKA_NONE; i++) {
-        out->error_code =
-            refuses(proposal, &plan.refusals[i]) ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
-        if (i == 0 || out->error_code != KAFKA_NONE) {
-            out->error_message = planner_refusal_text(&plan.refusals[i], arena);
-        }
-    }
+    name_obstacle(proposal, &plan, arena, out);
     list_moves(s, &plan, arena, out);
     list_nodes(s, &plan, arena, out);
     return arena->exhausted ? NULL : out;

@@ -84,8 +84,9 @@ static void begin_leaderless(struct promoting *m, struct scenario_run *run)
 SCENARIO(a_drain_and_a_new_replication_factor_wait_for_a_partition_without_a_leader, SIM_FEW_SEEDS)
 {
     enum { REQUESTS_MAX = 100 };
-    const char *line =
-        run->seed % 2 == 0 ? "cluster drain 1 --yes" : "topic alter " NODE_TOPIC " -r 3";
+    const char *drain = "cluster drain 1 --yes", *new_factor = "topic alter " NODE_TOPIC " -r 3";
+    const bool is_drain = run->seed % 2 == 0;
+    const char *line = is_drain ? drain : new_factor;
     struct command how = {.machine = sim_node_add(run->sim, "10.0.6.1"),
                           .arena = run->arena,
                           .dies_at = REQUESTS_MAX};
@@ -101,6 +102,12 @@ SCENARIO(a_drain_and_a_new_replication_factor_wait_for_a_partition_without_a_lea
     const char *err = command_run(&how, "%s --dry-run -b 10.0.0.3", line).err;
 
     SCENARIO_CHECK(strstr(err, "no leader") != NULL, "the dry run says: %s", err);
+    err = command_run(&how, "%s --dry-run -b 10.0.0.3", is_drain ? new_factor : drain).err;
+    SCENARIO_CHECK(strstr(err, is_drain ? "added or removed" : "off node 1") != NULL,
+                   "the dry run names another command's obstacle: %s", err);
+    const char *out = command_run(&how, "%s --dry-run -o json -b 10.0.0.3", line).out;
+
+    SCENARIO_CHECK(out[0] == '[', "the dry run prints no JSON array: %s", out);
     takeover_power_on(&m.stage, 0);
     takeover_power_on(&m.stage, SLOW);
     how.dies_at = 0;

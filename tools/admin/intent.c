@@ -106,8 +106,10 @@ static int print_plan(struct cli *c, const struct intent *i)
 {
     FILE *to = c->format == CLI_TABLE ? cli_out(c) : cli_err(c);
 
-    if (i->plan.count > 0) {
+    if (i->plan.count > 0 || c->format != CLI_TABLE) {
         CLI_TRY(moves_print(c, &i->plan, "planned"));
+    }
+    if (i->plan.count > 0) {
         (void)fprintf(to, "\n%d partition%s would change; to copy: %s\n", i->preview.move_count,
                       i->preview.move_count == 1 ? "" : "s",
                       cli_size(c->arena, i->preview.move_bytes));
@@ -150,7 +152,7 @@ int intent_run(struct cli *c, struct intent *i)
         cli_note(c, "no replicas need to move");
     } else if (is_reached && c->format == CLI_TABLE) {
         cli_note(c, "the replication factor is already %d", rq->replication_factor);
-    } else if (is_reached) {
+    } else if (is_reached && !cli_has(c, CLI_OPT_DRY_RUN)) {
         CLI_TRY(moves_print(c, &i->plan, "moved"));
     }
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
