@@ -72,7 +72,7 @@ bool claim_is_stranger(const struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
 
-    return directory_location(c) >= LOCATION_MOVED ||
+    return directory_location(c) >= LOCATION_MOVED || directory_location(c) == LOCATION_OLD_COPY ||
            (directory_location(c) == LOCATION_NEW && claim->read.processes.len <= 0) ||
            (claim->read.processes.len > 0 && !lists_earlier_run(&claim->read, c->node->history));
 }
@@ -97,6 +97,8 @@ enum claim_evidence claim_own_evidence(const struct store_claim *claim)
         return is_listed || !has_ids ? EVIDENCE_ORIGINAL : EVIDENCE_HAD_ACCESS;
     case LOCATION_UNKNOWN: /* without ids, an upgraded node cannot show more */
         return is_listed ? EVIDENCE_ORIGINAL : has_ids ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
+    case LOCATION_OLD_COPY: /* another broker may know that it has moved */
+        return EVIDENCE_HAD_ACCESS;
     case LOCATION_NEW: /* being listed proves nothing, because a copy knows the same runs */
         return EVIDENCE_NONE;
     case LOCATION_MOVED:

@@ -14,8 +14,9 @@
 
 enum location_state {
     LOCATION_SAME,
-    LOCATION_UNKNOWN, /* the directory is from an older release, and has had no access since */
-    LOCATION_NEW,     /* the directory began empty in a cluster, and has never had access */
+    LOCATION_UNKNOWN,  /* the directory is from an older release, and has had no access since */
+    LOCATION_OLD_COPY, /* likewise, and it is a copy, which may have been put back in place */
+    LOCATION_NEW,      /* the directory began empty in a cluster, and has never had access */
     LOCATION_MOVED,
     LOCATION_MOVED_COPY, /* it has moved, and was recognized as a copy in this run or an earlier one */
     LOCATION_MARKED_COPY, /* it is not in its place, and the metadata has had a mark that an operator can remove */
@@ -40,6 +41,8 @@ void directory_location_free(struct core *c);
 enum location_state directory_location(const struct core *c);
 /* The timestamp of the last heartbeat that was noted, or 0. */
 int64_t directory_heartbeat_ms(const struct core *c);
+/* The reclaim term that the metadata had when the directory was found to be a copy, or 0. Such a reclaim has confirmed its original. */
+int32_t directory_inherited_term(const struct core *c);
 /* Notes a heartbeat that this node writes, or has read as its cluster's. The next update saves it. */
 void directory_note_heartbeat(struct core *c, int64_t written_ms);
 /* Notes the result of a heartbeat check, and saves any change in the background. */

@@ -2,7 +2,7 @@
  *
  *     read the heartbeat -> if the store looks wrong, list its topics -> decide whose heartbeat it is
  *         own:      grant access, and record the store id
- *         missing:  let the writer write one; also if this cluster outranks the heartbeat's author
+ *         missing:  let the writer write one if a broker is in its place; also if this cluster outranks the heartbeat's author
  *         foreign:  watch it; record that this cluster is a copy, or that its metadata is old; pause a copy that has moved
  *
  * A write of a process that has died may arrive late. So one change only prolongs the watch, and it takes several to prove a copy.
@@ -113,14 +113,16 @@ static bool is_own(const struct store_claim *claim)
 static bool outranks(const struct store_claim *claim, const struct remote_folders_summary *folders)
 {
     const struct cluster_heartbeat *h = &claim->read;
+    const bool is_reclaimed =
+        folders->reclaim_term >
+        MAX(h->reclaim_term, directory_inherited_term(claim->store.task.core));
 
     if (!claim->is_readable) {
-        return claim->holds;
+        return claim->holds || (!claim->exists && is_reclaimed);
     }
-    return folders->reclaim_term > h->reclaim_term ||
-           (claim->holds &&
-            (claim->reclaim_term != h->reclaim_term ? claim->reclaim_term > h->reclaim_term
-                                                    : claim->takeovers < h->takeovers));
+    return is_reclaimed || (claim->holds && (claim->reclaim_term != h->reclaim_term
+                                                 ? claim->reclaim_term > h->reclaim_term
+                                                 : claim->takeovers < h->takeovers));
 }
 
 static bool has_newer_backup(const struct store_claim *claim)
@@ -367,6 +369,13 @@ static void follow_marks(struct store_claim *claim)
     }
 }
 
+static void allow_heartbeat(struct store_claim *claim)
+{
+    claim->may_write = true;
+    keep_waiting(claim, REPORT_US);
+    finish(claim);
+}
+
 static void decide(struct store_claim *claim)
 {
     struct remote_folders_summary folders = remote_folders_summarize(claim->store.task.core->image);
@@ -387,11 +396,12 @@ static void decide(struct store_claim *claim)
                                    .is_backup_enabled = claim->read.is_backup_enabled});
     } else if (is_own(claim)) {
         accept_own(claim, &folders);
-    } else if (!claim->exists || outranks(claim, &folders)) {
-        claim->may_write = true;
-        keep_waiting(claim, REPORT_US);
-        finish(claim);
-    } else if (claim->is_readable && (claim->read.processes.len <= 0 || claim_is_stranger(claim))) {
+    } else if (!claim->exists && directory_location(claim->store.task.core) <= LOCATION_UNKNOWN) {
+        claim->evidence = claim_own_evidence(claim);
+        allow_heartbeat(claim);
+    } else if (outranks(claim, &folders)) {
+        allow_heartbeat(claim);
+    } else if (claim->read.processes.len <= 0 || claim_is_stranger(claim)) {
         ask_broker(claim);
     } else {
         watch_foreign(claim);
@@ -442,8 +452,10 @@ static void broker_answered(struct task *t)
                     t->err == OK && claim->member.has_store ? claim->member.claim_evidence
                                                             : (int8_t)EVIDENCE_PENDING);
     t->err = OK;
-    if (has_access && claim->read.processes.len <= 0) {
+    if (has_access && claim->is_readable && claim->read.processes.len <= 0) {
         accept_own(claim, &folders);
+    } else if (!claim->exists && (has_access || claim->watch.peer_evidence == EVIDENCE_ORIGINAL)) {
+        allow_heartbeat(claim);
     } else {
         watch_foreign(claim);
     }
@@ -506,7 +518,7 @@ static void watch_foreign(struct store_claim *claim)
         set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
         keep_waiting(claim, claim_watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
     }
-    if (!is_paused && (claim->is_readable || w->written_ms == 0) &&
+    if (!is_paused && (claim->is_readable || !claim->exists || w->written_ms == 0) &&
         claim_has_watched(claim, may_be_copy ? OLD_WATCH_HALF_INTERVALS : WATCH_HALF_INTERVALS)) {
         claim->may_write = true;
         claim->reclaim_term = claim->read.reclaim_term;

@@ -9,6 +9,7 @@
  * MOVED     A copy that has started in another location (directory_location.h) takes nothing over, because its original may only be
  *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access or is in its place.
  *           New directories, and moved ones that have missed heartbeats, wait too: they may come from a copy or a snapshot.
+ *           The same applies if there is no heartbeat, because the original may never have reached the store.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.

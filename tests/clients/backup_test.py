@@ -140,6 +140,7 @@ def shared_objects_survive_older_disks_and_other_clusters():
             node.stop()
             older = Node(*settings)
             shutil.copytree(f"{node.data}/data", f"{older.data}/data")
+            weir(None, "cluster", "restore", "-d", f"{older.data}/data", "--yes")
             node.start()
             weir(node.at, "backup", "enable", "--keep", "30d")
             retry(node.at, "produce", "orders", "order-record")
@@ -187,6 +188,7 @@ def shared_objects_survive_without_a_heartbeat(damages_head):
             older, silent = Node(*settings), Node(*settings, "weir.remote.heartbeat.interval.ms=0")
             for copy in older, silent:
                 shutil.copytree(f"{node.data}/data", f"{copy.data}/data")
+            weir(None, "cluster", "restore", "-d", f"{older.data}/data", "--yes")
             node.start()
             weir(node.at, "backup", "enable", "--keep", "30d")
             until(lambda: status(node.at)["shared_bytes"], "a shared object")

@@ -467,6 +467,108 @@ SCENARIO(tiering_copy_from_just_after_an_upgrade_waits_for_the_operator, SIM_FEW
     end(s);
 }
 
+/* One directory has not been opened by this release. It may have been put back in place, but the others know better. */
+SCENARIO(tiering_copy_from_a_rolling_upgrade_waits_for_the_operator, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+
+    copy_elsewhere(s, KEEPS_TIMES);
+    sim_disk_remove(disk_of(s, (int)(run->seed % 3)), "/data0/location");
+    const uint64_t changes = change_count(s);
+
+    for (int round = 0; round < 2; round++) { /* a restart removes the signs of a copy */
+        all_on(s);
+        run_for(s, 3 * LONG_WATCH_US);
+        SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
+        WAIT(s, all_have(s, STORE_MOVED_COPY));
+        all_off(s);
+    }
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY));
+    confirm(s, false);
+    archive(s, 1);
+    end(s);
+}
+
+/* The store fails before a heartbeat shows the reclaim, so the metadata of the second copy outranks the heartbeat. */
+SCENARIO(tiering_reclaim_does_not_confirm_a_later_copy, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 3 : 1);
+
+    copy_elsewhere(s, KEEPS_TIMES);
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
+    confirm(s, false);
+    set_down(s, true);
+    run_for(s, 5 * SECOND_US);
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        move_by_copying(s, i);
+    }
+    set_down(s, false);
+    run_for(s, SECOND_US);
+    const uint64_t changes = change_count(s);
+
+    for (int round = 0; round < 2; round++) {
+        all_on(s);
+        run_for(s, 3 * LONG_WATCH_US);
+        SCENARIO_CHECK(change_count(s) == changes, "the second copy has changed the bucket");
+        all_off(s);
+    }
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
+    confirm(s, false);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    end(s);
+}
+
+static void start_without_store(struct cluster_stage *s, int broker)
+{
+    if (s->brokers[broker].starts == 0) {
+        set_down(CONTAINER_OF(s, struct stage, cluster), true);
+    }
+    start_new(s, broker);
+}
+
+/* The original has never reached the store, so there is no heartbeat to watch. It would later take the copy's objects for its own. */
+SCENARIO(tiering_copy_writes_no_first_heartbeat, SIM_FEW_SEEDS)
+{
+    const int count = run->seed / 2 % 2 == 0 ? 3 : 1;
+    const bool is_copied = draw_option(run, "copies", 70);
+    struct stage *s = begin_with(
+        run, count, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, count, {TIERED_FOR_EVER}},
+        start_without_store);
+
+    write_batches(s, 1);
+    run_for(s, 5 * SECOND_US);
+    all_off(s);
+    for (int i = 0; i < count; i++) {
+        if (is_copied) {
+            move_by_copying(s, i);
+        }
+        set_host_name(s, i, "spare\n");
+    }
+    run_for(s, SECOND_US);
+    set_down(s, false);
+    all_on(s);
+    if (is_copied) {
+        run_for(s, 3 * LONG_WATCH_US);
+        SCENARIO_CHECK(bucket_object_count(s->model.bucket) == 0, "the copy has written objects");
+        SCENARIO_CHECK(store_is_of_original(node_core(s->cluster.brokers[0].node, 0)),
+                       "the copy does not report the pause");
+        if (run->seed % 2 == 0) {
+            confirm(s, false);
+        } else { /* a reclaim needs feature level 5 */
+            const struct command how = terminal(s);
+
+            WAIT(s, command_run(&how, "config unset " REMOTE_COPY_SETTING ORIGINAL).status == 0);
+        }
+    }
+    WAIT(s, all_have(s, STORE_GRANTED));
+    archive(s, 1);
+    end(s);
+}
+
 /* Without a tiered topic there is nothing to reclaim. */
 SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SEEDS)
 {
