@@ -44,7 +44,8 @@ static void name_obstacle(const struct proposal *p, const struct planner_plan *p
             best = &plan->refusals[i];
         }
     }
-    if (best != NULL) {
+    /* A partition that blocks a drain may be listed under another node. */
+    if (best != NULL && (p->action != BALANCER_SET_FACTOR || is_own(p, best))) {
         out->error_code =
             relevance_of(p, best) == OBSTACLE_REFUSES ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
         out->error_message = planner_refusal_text(best, arena);

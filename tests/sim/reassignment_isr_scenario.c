@@ -105,6 +105,12 @@ SCENARIO(a_drain_and_a_new_replication_factor_wait_for_a_partition_without_a_lea
     err = command_run(&how, "%s --dry-run -b 10.0.0.3", is_drain ? new_factor : drain).err;
     SCENARIO_CHECK(strstr(err, is_drain ? "added or removed" : "off node 1") != NULL,
                    "the dry run names another command's obstacle: %s", err);
+    script_create(m.client, &(struct script_topic){"safe", 1, {2}, 1, {NULL}});
+    err = command_run(&how, "topic alter safe -r 1 --dry-run -b 10.0.0.3").err;
+    SCENARIO_CHECK(!is_drain || strstr(err, "already 1") != NULL,
+                   "the drain blocks a goal that is reached: %s", err);
+    err = command_run(&how, "cluster balance --force --dry-run -o json -b 10.0.0.3").err;
+    SCENARIO_CHECK(strstr(err, "to node 0") == NULL, "a node that is down would lead: %s", err);
     const char *out = command_run(&how, "%s --dry-run -o json -b 10.0.0.3", line).out;
 
     SCENARIO_CHECK(out[0] == '[', "the dry run prints no JSON array: %s", out);

@@ -95,14 +95,18 @@ static int32_t planned_leader(const struct move_plan *plan, struct bytes topic,
 }
 
 /* Prints what elect_first() would do after the plan. Machine-readable formats have no row for it, so it goes to standard error. */
-static void show_elections(const struct cli *c, const struct metadata_response_topics *topics,
+static void show_elections(const struct cli *c, const struct cluster_nodes *nodes,
                            const struct move_plan *plan)
 {
+    const struct metadata_response_topics *topics = &nodes->metadata.topics;
+
     for (int32_t i = 0; i < topics->len; i++) {
         for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
             const struct metadata_response_partition *p = &topics->at[i].partitions.at[k];
             int32_t leader = planned_leader(plan, topics->at[i].name, p);
-            if (leader != p->leader_id) {
+            const struct cluster_node *target = cluster_node_find(nodes, leader);
+
+            if (leader != p->leader_id && target != NULL && target->state == NODE_UP) {
                 (void)fprintf(c->format == CLI_TABLE ? stdout : stderr,
                               "would transfer leadership of %.*s[%d] to node %d\n",
                               BYTES_ARG(topics->at[i].name), p->partition_index, leader);
@@ -124,7 +128,7 @@ static int balance(struct cli *c, struct intent *i, const char *why)
     }
     CLI_TRY(confirm_and_run(c, i, why));
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
-        show_elections(c, &i->nodes.metadata.topics, &i->plan);
+        show_elections(c, &i->nodes, &i->plan);
         return CLI_OK;
     }
     return elect_first(c);
