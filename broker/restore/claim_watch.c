@@ -36,8 +36,8 @@ void claim_observe(struct store_claim *claim)
     struct claim_watch *w = &claim->watch;
     uint64_t hash = bytes_hash(claim->store.content, 0);
 
-    if (claim->is_readable ? claim->read.written_ms != w->written_ms || w->since_us == 0
-                           : w->written_ms == 0 && hash != w->hash) {
+    if (w->since_us == 0 || (claim->is_readable ? claim->read.written_ms != w->written_ms
+                                                : w->written_ms == 0 && hash != w->hash)) {
         w->changes += claim->is_writer && w->written_ms != 0 && w->changes < COPY_CHANGES;
         w->written_ms = claim->read.written_ms;
         w->hash = hash;

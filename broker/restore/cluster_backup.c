@@ -527,6 +527,7 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
             remote_folders_summarize(old).reclaim_term) {
         store_access_set(c, STORE_CHECKING);
     }
+    store_claim_note_confirmation(&b->claim, old);
     store_claim_image_changed(&b->claim);
     bool has_other_folders = old == NULL || image_owns_backup(old) != image_owns_backup(c->image) ||
                              image_topic_by_name(old, REMOTE_STATE_TOPIC) == NULL ||

@@ -1,6 +1,5 @@
 /* broker/restore/directory_location.c: the file has one line: the location's CRC-32C in hexadecimal, the heartbeat's timestamp, and
- * the state and the inherited term if the checksum does not tell the state. In a directory from an older release, the checksum is that of
- * the first startup after the upgrade.
+ * the state if the checksum does not tell it. In a directory from an older release, the checksum is that of the first startup after the upgrade.
  *
  * The first startup removes the signs of a copy (broker/cluster/copy_detection.h), so the file keeps that finding.
  */
@@ -15,21 +14,18 @@
 #include "broker/core/node.h"
 #include "broker/image/image.h"
 #include "broker/image/internal_topics.h"
-#include "broker/image/remote_folders.h"
 #include "broker/objects/object_store.h"
 #include "broker/peers/peer_history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-enum { DECIMAL = 10, HEXADECIMAL = 16, TEXT_BYTES = 64 };
+enum { DECIMAL = 10, HEXADECIMAL = 16, TEXT_BYTES = 48 };
 
 struct directory_location {
     struct core *core;
     uint32_t here, saved; /* checksums of the two locations */
     int64_t heartbeat_ms;
-    int32_t inherited_term;
     enum location_state state;
     struct env_lane *lane; /* NULL until needed */
     struct core_job job;
@@ -66,13 +62,9 @@ static uint32_t present_location(const struct core *c)
 static void prepare_text(struct directory_location *l)
 {
     const char *suffix = suffixes[l->state];
-    char term[sizeof(" -2147483648")] = "";
 
-    if (l->inherited_term != 0) {
-        (void)snprintf(term, sizeof(term), " %" PRId32, l->inherited_term);
-    }
-    (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 " %" PRId64 "%s%s\n", l->saved,
-                   l->heartbeat_ms, suffix == NULL ? "" : suffix, term);
+    (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 " %" PRId64 "%s\n", l->saved,
+                   l->heartbeat_ms, suffix == NULL ? "" : suffix);
     l->is_dirty = false;
 }
 
@@ -111,7 +103,6 @@ static void note(struct directory_location *l, enum location_finding finding)
 
     if (finding == LOCATION_IS_DECIDED) {
         l->saved = l->here;
-        l->inherited_term = 0;
         l->state = LOCATION_SAME;
     } else if (finding == LOCATION_IS_MARKED && old != LOCATION_SAME) {
         l->saved = is_from_older_release(old) ? 0 : l->saved; /* it has had no access there */
@@ -135,7 +126,6 @@ static void parse(struct directory_location *l, const char *text)
         if ((l->saved != l->here || is_from_older_release((enum location_state)i)) &&
             suffixes[i] != NULL && bytes_starts_with(bytes_of(rest), bytes_of(suffixes[i]))) {
             l->state = (enum location_state)i;
-            l->inherited_term = (int32_t)strtol(rest + strlen(suffixes[i]), NULL, DECIMAL);
         }
     }
 }
@@ -145,9 +135,6 @@ static void note_copied_files(struct directory_location *l)
     note(l, LOCATION_IS_COPY);
     if (l->state == LOCATION_UNKNOWN) {
         l->state = LOCATION_OLD_COPY;
-        l->is_dirty = true;
-    } else if (l->state >= LOCATION_MOVED_COPY) {
-        l->inherited_term = remote_folders_summarize(l->core->image).reclaim_term;
         l->is_dirty = true;
     }
 }
@@ -212,11 +199,6 @@ enum location_state directory_location(const struct core *c)
 int64_t directory_heartbeat_ms(const struct core *c)
 {
     return c->location->heartbeat_ms;
-}
-
-int32_t directory_inherited_term(const struct core *c)
-{
-    return c->location->inherited_term;
 }
 
 void directory_note_heartbeat(struct core *c, int64_t written_ms)

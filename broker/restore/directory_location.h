@@ -41,8 +41,6 @@ void directory_location_free(struct core *c);
 enum location_state directory_location(const struct core *c);
 /* The timestamp of the last heartbeat that was noted, or 0. */
 int64_t directory_heartbeat_ms(const struct core *c);
-/* The reclaim term that the metadata had when the directory was found to be a copy, or 0. Such a reclaim has confirmed its original. */
-int32_t directory_inherited_term(const struct core *c);
 /* Notes a heartbeat that this node writes, or has read as its cluster's. The next update saves it. */
 void directory_note_heartbeat(struct core *c, int64_t written_ms);
 /* Notes the result of a heartbeat check, and saves any change in the background. */

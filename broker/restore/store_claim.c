@@ -110,19 +110,22 @@ static bool is_own(const struct store_claim *claim)
     return claim->is_readable && claim->holds;
 }
 
+/* True if the metadata lets a broker that is in its place write the heartbeat at once. */
+static bool may_claim_in_place(const struct store_claim *claim,
+                               const struct remote_folders_summary *folders)
+{
+    return !claim->exists ||
+           (claim->is_readable && folders->reclaim_term > claim->read.reclaim_term);
+}
+
 static bool outranks(const struct store_claim *claim, const struct remote_folders_summary *folders)
 {
     const struct cluster_heartbeat *h = &claim->read;
-    const bool is_reclaimed =
-        folders->reclaim_term >
-        MAX(h->reclaim_term, directory_inherited_term(claim->store.task.core));
 
-    if (!claim->is_readable) {
-        return claim->holds || (!claim->exists && is_reclaimed);
-    }
-    return is_reclaimed || (claim->holds && (claim->reclaim_term != h->reclaim_term
-                                                 ? claim->reclaim_term > h->reclaim_term
-                                                 : claim->takeovers < h->takeovers));
+    return claim->holds &&
+           (!claim->is_readable || folders->reclaim_term > h->reclaim_term ||
+            (claim->reclaim_term != h->reclaim_term ? claim->reclaim_term > h->reclaim_term
+                                                    : claim->takeovers < h->takeovers));
 }
 
 static bool has_newer_backup(const struct store_claim *claim)
@@ -356,19 +359,6 @@ static void find_backup(struct store_claim *claim)
         BYTES(""), visit_head, heads_listed);
 }
 
-/* The operator confirms a copy by removing its marks, except those of the folders. A reclaim outranks the heartbeat instead. */
-static void follow_marks(struct store_claim *claim)
-{
-    struct core *c = claim->store.task.core;
-
-    if (is_marked_as_copy(&claim->store.task) || image_backup(c->image).is_copy) {
-        directory_location_update(c, LOCATION_IS_MARKED);
-    } else if (directory_location(c) == LOCATION_MARKED_COPY) {
-        directory_location_update(c, LOCATION_IS_DECIDED);
-        claim->watch.peer_evidence = EVIDENCE_PENDING;
-    }
-}
-
 static void allow_heartbeat(struct store_claim *claim)
 {
     claim->may_write = true;
@@ -378,10 +368,13 @@ static void allow_heartbeat(struct store_claim *claim)
 
 static void decide(struct store_claim *claim)
 {
-    struct remote_folders_summary folders = remote_folders_summarize(claim->store.task.core->image);
+    struct core *c = claim->store.task.core;
+    struct remote_folders_summary folders = remote_folders_summarize(c->image);
 
     claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
-    follow_marks(claim);
+    if (is_marked_as_copy(&claim->store.task) || image_backup(c->image).is_copy) {
+        directory_location_update(c, LOCATION_IS_MARKED);
+    }
     if (is_marked_as_copy(&claim->store.task)) {
         claim->holds = false;
         claim->evidence = EVIDENCE_PENDING;
@@ -396,8 +389,9 @@ static void decide(struct store_claim *claim)
                                    .is_backup_enabled = claim->read.is_backup_enabled});
     } else if (is_own(claim)) {
         accept_own(claim, &folders);
-    } else if (!claim->exists && directory_location(claim->store.task.core) <= LOCATION_UNKNOWN) {
-        claim->evidence = claim_own_evidence(claim);
+    } else if (directory_location(c) <= LOCATION_UNKNOWN && may_claim_in_place(claim, &folders)) {
+        claim->evidence =
+            directory_location(c) == LOCATION_SAME ? EVIDENCE_ORIGINAL : EVIDENCE_HAD_ACCESS;
         allow_heartbeat(claim);
     } else if (outranks(claim, &folders)) {
         allow_heartbeat(claim);
@@ -454,7 +448,8 @@ static void broker_answered(struct task *t)
     t->err = OK;
     if (has_access && claim->is_readable && claim->read.processes.len <= 0) {
         accept_own(claim, &folders);
-    } else if (!claim->exists && (has_access || claim->watch.peer_evidence == EVIDENCE_ORIGINAL)) {
+    } else if (may_claim_in_place(claim, &folders) &&
+               (has_access || claim->watch.peer_evidence == EVIDENCE_ORIGINAL)) {
         allow_heartbeat(claim);
     } else {
         watch_foreign(claim);
@@ -613,6 +608,27 @@ static void schemas_added(struct task *t)
     claim->has_newer_schemas = t->err == OK && claim->restored.error_code == KAFKA_NONE;
     t->err = OK;
     finish(claim);
+}
+
+static bool has_removable_mark(const struct core *c, const struct image *image)
+{
+    return image_backup(image).is_copy ||
+           own_config(config_view_of(c->config, image).cluster, BYTES(REMOTE_COPY_SETTING)).len > 0;
+}
+
+void store_claim_note_confirmation(struct store_claim *claim, const struct image *old)
+{
+    struct core *c = claim->store.task.core;
+
+    if (claim->has_registered && old != NULL &&
+        (remote_folders_summarize(c->image).reclaim_term >
+             remote_folders_summarize(old).reclaim_term ||
+         (has_removable_mark(c, old) && !has_removable_mark(c, c->image)))) {
+        directory_location_update(c, LOCATION_IS_DECIDED);
+        claim->evidence = claim->watch.peer_evidence = EVIDENCE_PENDING;
+    }
+    claim->has_registered =
+        !c->node->repairs && (!c->node->options.clustered || registration_is_known(c));
 }
 
 void store_claim_image_changed(struct store_claim *claim)

@@ -10,6 +10,7 @@
  *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access or is in its place.
  *           New directories, and moved ones that have missed heartbeats, wait too: they may come from a copy or a snapshot.
  *           The same applies if there is no heartbeat, because the original may never have reached the store.
+ * CONFIRM   A reclaim, or the removal of a copy's mark, confirms the location of the nodes that are running then. It confirms no later copy.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
@@ -65,6 +66,7 @@ struct store_claim {
     /* Private. */
     enum claim_step step;
     task_step *done;
+    bool has_registered; /* as of the previous image, so that later changes are not replayed ones */
     bool is_readable;
     struct cluster_heartbeat read;
     bool
@@ -94,6 +96,8 @@ struct store_claim {
 
 /* Reads the heartbeat, and updates the node's access. `done` finds a failure in the task. The image must have __remote_log_state. */
 void store_claim_check(struct store_claim *claim, bool is_writer, task_step *done);
+/* Call for each new image. `old` is the previous one, or NULL. */
+void store_claim_note_confirmation(struct store_claim *claim, const struct image *old);
 /* Ends the pause once the metadata marks the cluster as a copy, because the checks stop then. */
 void store_claim_image_changed(struct store_claim *claim);
 /* Fills in the process ids, store id and rank of a new heartbeat. `may_write` must be true. Uses the task's arena. */

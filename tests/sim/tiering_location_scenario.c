@@ -132,6 +132,17 @@ static void confirm(struct stage *s, bool is_offline)
     }
 }
 
+/* Makes the broker the one that writes the heartbeat. */
+static void make_writer(struct stage *s, int broker)
+{
+    const struct command how = terminal(s);
+
+    WAIT(s, command_run(&how, "partition move __remote_log_state -p 0 --onto %d,%d,%d" ORIGINAL,
+                        broker, (broker + 1) % 3, (broker + 2) % 3)
+                    .status == 0);
+    WAIT(s, command_run(&how, "partition elect __remote_log_state" ORIGINAL).status == 0);
+}
+
 SCENARIO(tiering_copy_in_a_new_location_waits_for_the_operator, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, draw_option(run, "three_nodes", 50) ? 3 : 1);
@@ -196,7 +207,6 @@ SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 3);
     const int empty = (int)(run->seed % 3), copied = (empty + 2) % 3;
-    const struct command how = terminal(s);
 
     copy_elsewhere(s, KEEPS_TIMES);
     const uint64_t changes = change_count(s);
@@ -204,10 +214,7 @@ SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
     all_on(s);
     WAIT(s, all_have(s, STORE_MOVED_COPY));
     cluster_stage_empty(&s->cluster, empty);
-    WAIT(s, command_run(&how, "partition move __remote_log_state -p 0 --onto %d,%d,%d" ORIGINAL,
-                        empty, (empty + 1) % 3, (empty + 2) % 3)
-                    .status == 0);
-    WAIT(s, command_run(&how, "partition elect __remote_log_state" ORIGINAL).status == 0);
+    make_writer(s, empty);
     run_for(s, 2 * LONG_WATCH_US);
     SCENARIO_CHECK(all_have(s, STORE_MOVED_COPY) && change_count(s) == changes,
                    "the empty node has taken the store over");
@@ -339,6 +346,12 @@ SCENARIO(tiering_empty_node_is_recorded_as_new_at_its_first_startup, SIM_FEW_SEE
     end(s);
 }
 
+static void start_at_level_4(struct cluster_stage *s, int broker)
+{
+    hold_level_4(s, broker);
+    cluster_stage_configure(s, broker, "weir.remote.heartbeat.interval.ms", "4000");
+}
+
 /* Half of the seeds stay below feature level 5, where a heartbeat does not list its cluster's processes. */
 static void start_new(struct cluster_stage *s, int broker)
 {
@@ -351,16 +364,27 @@ static void start_new(struct cluster_stage *s, int broker)
     }
 }
 
-static bool has_heartbeat(void *context)
+/* Returns null if there is no heartbeat. */
+static struct bytes heartbeat_key(const struct bucket *b)
 {
-    const struct bucket *b = context;
-
     for (uint32_t i = 0; i < bucket_object_count(b); i++) {
         if (bytes_ends_with(bucket_key_at(b, i), BYTES("/heartbeat"))) {
-            return true;
+            return bucket_key_at(b, i);
         }
     }
-    return false;
+    return BYTES_NULL;
+}
+
+static bool has_heartbeat(void *bucket)
+{
+    return heartbeat_key(bucket).at != NULL;
+}
+
+static void may_lose_heartbeat(struct stage *s)
+{
+    if (draw_option(s->cluster.run, "loses_heartbeat", 50)) {
+        bucket_lose(s->model.bucket, arena_copy(&s->scratch, heartbeat_key(s->model.bucket)));
+    }
 }
 
 /* No node has read the heartbeat back yet, so none has had access. */
@@ -474,6 +498,7 @@ SCENARIO(tiering_copy_from_a_rolling_upgrade_waits_for_the_operator, SIM_FEW_SEE
 
     copy_elsewhere(s, KEEPS_TIMES);
     sim_disk_remove(disk_of(s, (int)(run->seed % 3)), "/data0/location");
+    may_lose_heartbeat(s);
     const uint64_t changes = change_count(s);
 
     for (int round = 0; round < 2; round++) { /* a restart removes the signs of a copy */
@@ -512,6 +537,11 @@ SCENARIO(tiering_reclaim_does_not_confirm_a_later_copy, SIM_FEW_SEEDS)
     for (int round = 0; round < 2; round++) {
         all_on(s);
         run_for(s, 3 * LONG_WATCH_US);
+        if (round == 0 && s->cluster.count > 1) { /* this node learns of the reclaim only now */
+            cluster_stage_empty(&s->cluster, 1);
+            make_writer(s, 1);
+            run_for(s, 2 * LONG_WATCH_US);
+        }
         SCENARIO_CHECK(change_count(s) == changes, "the second copy has changed the bucket");
         all_off(s);
     }
@@ -519,6 +549,38 @@ SCENARIO(tiering_reclaim_does_not_confirm_a_later_copy, SIM_FEW_SEEDS)
     WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
     confirm(s, false);
     WAIT(s, all_have(s, STORE_GRANTED));
+    end(s);
+}
+
+/* Below feature level 5, the operator confirms a copy by removing its mark. */
+SCENARIO(tiering_removed_mark_does_not_confirm_a_later_copy, SIM_FEW_SEEDS)
+{
+    const int count = run->seed % 2 == 0 ? 3 : 1;
+    struct stage *s = begin_with(
+        run, count, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, count, {TIERED_FOR_EVER}},
+        start_at_level_4);
+    const struct command how = terminal(s);
+
+    copy_elsewhere(s, KEEPS_TIMES);
+    all_on(s);
+    WAIT(s, all_have(s, STORE_USED_BY_OTHER));
+    set_down(s, true);
+    run_for(s, 5 * SECOND_US);
+    WAIT(s, command_run(&how, "config unset " REMOTE_COPY_SETTING ORIGINAL).status == 0);
+    run_for(s, 5 * SECOND_US);
+    all_off(s);
+    const bool is_copied = draw_option(run, "copies_again", 70);
+
+    for (int i = 0; is_copied && i < count; i++) {
+        move_by_copying(s, i);
+    }
+    set_down(s, false);
+    const uint64_t changes = change_count(s);
+
+    all_on(s);
+    run_for(s, 3 * LONG_WATCH_US);
+    SCENARIO_CHECK(is_copied ? change_count(s) == changes : all_have(s, STORE_GRANTED),
+                   "the confirmation does not apply to exactly the first copy");
     end(s);
 }
 
