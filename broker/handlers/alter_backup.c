@@ -58,6 +58,12 @@ static const char *purge(struct bytes topic, struct backup_record *r)
     return NULL;
 }
 
+static bool may_be_copy(const struct core *c)
+{
+    return object_store_exists(c->node) && store_access(c) != STORE_GRANTED &&
+           c->node->has_unconfirmed_location;
+}
+
 static const char *alter(const struct backup_change *b, const struct image *image,
                          struct backup_record *r)
 {
@@ -90,6 +96,10 @@ static const char *alter(const struct backup_change *b, const struct image *imag
     if (bytes_equal(action, BYTES("verify"))) {
         b->out->number = ++r->verify;
         return NULL;
+    }
+    if (may_be_copy(b->change.from)) { /* a later reclaim would carry the request out */
+        return "This cluster has no access to the store yet, and may be a copy. Try again in two "
+               "minutes, and see 'weir cluster health' if it persists.";
     }
     if (image_running_restore(image) != NULL) {
         return "A restore is running, and may need what this would erase. Try again afterwards.";

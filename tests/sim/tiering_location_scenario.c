@@ -636,6 +636,7 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
 {
     struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
     const struct command how = terminal(s);
+    const bool erases_early = draw_option(run, "erases_early", 50);
 
     delete_topic(s);
     WAIT(s, folder_count(s) == 0);
@@ -649,9 +650,15 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
     const uint64_t changes = change_count(s);
 
     all_on(s);
+    if (erases_early) { /* before the copy is recognized */
+        WAIT(s, command_run(&how, "backup disable" ORIGINAL).status == 0);
+        const char *err = command_run(&how, "backup purge --all --yes" ORIGINAL).err;
+
+        SCENARIO_CHECK(strstr(err, "may be a copy") != NULL, "the erasure is not refused: %s", err);
+    }
     WAIT(s, strstr(command_run(&how, "backup status" ORIGINAL).err, "backup enable") != NULL);
-    SCENARIO_CHECK(strstr(command_run(&how, "cluster health" ORIGINAL).out, "backup status") !=
-                       NULL,
+    SCENARIO_CHECK(erases_early || strstr(command_run(&how, "cluster health" ORIGINAL).out,
+                                          "backup status") != NULL,
                    "the health check does not report the stopped backup");
     const struct command_result reclaim = command_run(&how, "remote reclaim --all" ORIGINAL);
 
