@@ -30,6 +30,7 @@ from node import Node, until
 
 ARCHIVE = HERE / "format-10.tar.xz"
 SOURCE = "127.0.0.1:19923"  # the link keeps this address, which is below the ports of the tests
+WATCH_SECONDS = 80  # the unpacked disks are a copy, which first watches the archive's heartbeat for four intervals
 SETTINGS = ("weir.backup.key=" + "test" * 8, "weir.backup.interval.ms=500", "share.coordinator.state.topic.num.partitions=1", "log.retention.ms=-1")
 
 
@@ -40,7 +41,8 @@ def consume(at, topic):
 def checkpoint(at):
     now_ms = time.time() * 1000
     retry(at, "backup", "enable", "--keep", "3650d")
-    until(lambda: (json.loads(retry(at, "backup", "status", "-o", "json"))[0]["checkpoint_ms"] or 0) > now_ms, "a checkpoint")
+    until(lambda: (json.loads(retry(at, "backup", "status", "-o", "json"))[0]["checkpoint_ms"] or 0) > now_ms, "a checkpoint",
+          seconds=WATCH_SECONDS + 60)
 
 
 def work(at, count, script):
