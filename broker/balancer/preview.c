@@ -1,7 +1,7 @@
 /* broker/balancer/preview.c: turns a plan into the response of AlterBalancer.
  *
  * REFUSAL  An intent is refused if its own replicas lack nodes or space. Any other obstacle, such as an election, may pass by itself.
- *          It is reported as a message without an error.
+ *          It is reported as a message without an error. The intent's own obstacle is preferred, and a new replication factor gets no other.
  */
 #include "broker/balancer/preview.h"
 

@@ -5,8 +5,9 @@
  * container gets a new host name whenever it is created. Together with a sign of a copy, it means that the original may still exist.
  * store_claim.h then leaves the store to the original.
  *
- * The present location also becomes the saved one after `weir cluster restore`, and while the cluster has no __remote_log_state. The id
- * of that topic names the heartbeat, so a cluster without it has no original. The functions run on core 0.
+ * The present location also becomes the saved one after `weir cluster restore`, when the operator confirms a copy (store_claim.h),
+ * and while the cluster has no __remote_log_state. The id of that topic names the heartbeat, so a cluster without it has no original.
+ * The functions run on core 0.
  */
 #pragma once
 
