@@ -419,6 +419,11 @@ bool registration_is_awaited(const struct core *c)
     return c->peers != NULL && c->image != NULL && !registration_is_known(c);
 }
 
+bool registration_has_current_image(const struct core *c)
+{
+    return !c->node->repairs && (!c->node->options.clustered || registration_is_known(c));
+}
+
 static int64_t controller_epoch(const struct image *image)
 {
     const struct image_broker *b = image_broker_find(image, image_controller_id(image));

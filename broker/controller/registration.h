@@ -37,6 +37,8 @@ bool registration_is_active(const struct core *c);
 /* Returns true while a cluster node has not yet applied the metadata up to its own registration. Until then, the image may lack
  * changes that were made while the node was down. Always false on a single node. May be called on any core. */
 bool registration_is_awaited(const struct core *c);
+/* Is this core's image complete? It is not during a repair of the metadata, and until a cluster node has registered. Any core. */
+bool registration_has_current_image(const struct core *c);
 /* Has the controller refused this node because it knows it with other disks? Core 0. */
 bool registration_refuses_disks(const struct core *zero);
 enum err registration_open(struct core *c);

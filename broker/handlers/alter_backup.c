@@ -58,12 +58,6 @@ static const char *purge(struct bytes topic, struct backup_record *r)
     return NULL;
 }
 
-static bool may_be_copy(const struct core *c)
-{
-    return object_store_exists(c->node) && store_access(c) != STORE_GRANTED &&
-           c->node->has_unconfirmed_location;
-}
-
 static const char *alter(const struct backup_change *b, const struct image *image,
                          struct backup_record *r)
 {
@@ -97,7 +91,7 @@ static const char *alter(const struct backup_change *b, const struct image *imag
         b->out->number = ++r->verify;
         return NULL;
     }
-    if (may_be_copy(b->change.from)) { /* a later reclaim would carry the request out */
+    if (store_may_be_of_original(b->change.from)) {
         return "This cluster has no access to the store yet, and may be a copy. Try again in two "
                "minutes, and see 'weir cluster health' if it persists.";
     }

@@ -9,7 +9,6 @@
 #include "broker/core/node.h"
 #include "broker/image/backup_state.h"
 #include "broker/image/remote_folders.h"
-#include "broker/objects/object_store.h"
 #include "broker/restore/folder_reader.h"
 #include "broker/tiering/store_access.h"
 #include "schema/alter_remote_folders.h"
@@ -96,16 +95,6 @@ static bool choose_topics(struct reclaim *r)
     return !rq->arena->exhausted;
 }
 
-/* Any reclaim gives the cluster the store, and so all folders that are not marked as a copy's. */
-static bool may_be_unconfirmed_copy(const struct request *rq)
-{
-    const struct core *c = rq->core;
-
-    return object_store_exists(c->node) && store_access(c) != STORE_GRANTED &&
-           remote_folders_summarize(rq->image).owned_count > 0 &&
-           (store_access(c) == STORE_MOVED_COPY || c->node->has_unconfirmed_location);
-}
-
 static task_step clusters_read, owner_read, watched, write_owners, recorded;
 static void read_owners(struct reclaim *r);
 
@@ -128,7 +117,9 @@ void handle_reclaim_remote_topics(struct request *rq,
     } else if (r->own_name.at == NULL) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         out->error_message = BYTES("This cluster has no tiered topics. See 'weir remote restore'.");
-    } else if (in->names.len >= 0 && may_be_unconfirmed_copy(rq)) {
+    } else if (in->names.len >= 0 && store_may_be_of_original(rq->core) &&
+               remote_folders_summarize(rq->image).owned_count > 0) {
+        /* Any reclaim gives the cluster the store, and so all folders that are not marked as a copy's. */
         out->error_code = KAFKA_POLICY_VIOLATION;
         out->error_message = BYTES(
             "This cluster has no access to the store yet, and may be a copy. Wait for 'weir "

@@ -171,3 +171,15 @@ bool claim_keeps_more(const struct store_claim *claim)
            retention_keeps_more((struct retention_limits){h->retention_ms, h->retention_bytes},
                                 retention_defaults(c, c->image));
 }
+
+void claim_set_access(struct store_claim *claim, enum store_access access)
+{
+    struct core *c = claim->store.task.core;
+
+    if (access == STORE_GRANTED) {
+        claim->waiting_us = 0;
+    } else if (claim->waiting_us == 0) {
+        claim->waiting_us = MAX(c->now_us, 1u);
+    }
+    store_access_set(c, access);
+}

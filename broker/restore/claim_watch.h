@@ -1,4 +1,4 @@
-/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not list its process. Private to store_claim.c.
+/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not list its process. Private to store_claim.c and claim_marks.c.
  *
  * The functions run on core 0, after the heartbeat was read. They do no I/O.
  */
@@ -33,3 +33,6 @@ bool claim_has_heard_all(const struct store_claim *claim);
 bool claim_is_moved_copy(const struct store_claim *claim);
 /* True if the heartbeat, which must be readable, has a longer default retention, and the operator may not have shortened it. */
 bool claim_keeps_more(const struct store_claim *claim);
+
+/* Like store_access_set(), and also updates claim->waiting_us. */
+void claim_set_access(struct store_claim *claim, enum store_access access);

@@ -21,6 +21,7 @@
 #include "broker/image/schema_store.h"
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/restore/backup_records.h"
+#include "broker/restore/claim_marks.h"
 #include "broker/restore/deletion_report.h"
 #include "broker/restore/folder_release.h"
 #include "broker/restore/offsets_collector.h"
@@ -527,8 +528,8 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
             remote_folders_summarize(old).reclaim_term) {
         store_access_set(c, STORE_CHECKING);
     }
-    store_claim_note_confirmation(&b->claim, old);
-    store_claim_image_changed(&b->claim);
+    claim_marks_note_confirmation(&b->claim, old);
+    claim_marks_image_changed(&b->claim);
     bool has_other_folders = old == NULL || image_owns_backup(old) != image_owns_backup(c->image) ||
                              image_topic_by_name(old, REMOTE_STATE_TOPIC) == NULL ||
                              image_records_of(old, RECORDS_REMOTE_FOLDER) !=

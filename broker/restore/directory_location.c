@@ -139,11 +139,9 @@ static void note_copied_files(struct directory_location *l)
     }
 }
 
-/* The metadata is incomplete during its repair, and until a clustered node has registered. */
 static bool has_no_original(const struct core *c)
 {
-    return object_store_exists(c->node) && !c->node->repairs &&
-           (!c->node->options.clustered || registration_is_known(c)) &&
+    return object_store_exists(c->node) && registration_has_current_image(c) &&
            image_topic_by_name(c->image, REMOTE_STATE_TOPIC) == NULL;
 }
 

@@ -12,9 +12,9 @@
 #include "base/log.h"
 #include "broker/controller/registration.h"
 #include "broker/image/backup_state.h"
-#include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
 #include "broker/image/schema_ids.h"
+#include "broker/restore/claim_marks.h"
 #include "broker/restore/claim_watch.h"
 #include "broker/restore/directory_location.h"
 #include "broker/security/authorizer.h"
@@ -46,27 +46,16 @@ static bool has_other_broker(const struct core *c)
     return false;
 }
 
-static void set_access(struct store_claim *claim, enum store_access access)
-{
-    struct core *c = claim->store.task.core;
-
-    if (access == STORE_GRANTED) {
-        claim->waiting_us = 0;
-    } else if (claim->waiting_us == 0) {
-        claim->waiting_us = MAX(c->now_us, 1u);
-    }
-    store_access_set(c, access);
-}
-
 /* Sets STORE_CHECKING, or STORE_UNCONFIRMED after `patience_us`. Does not withdraw access that was granted. */
 static void keep_waiting(struct store_claim *claim, uint64_t patience_us)
 {
     const struct core *c = claim->store.task.core;
 
     if (store_access(c) != STORE_GRANTED) {
-        set_access(claim, claim->waiting_us != 0 && c->now_us - claim->waiting_us > patience_us
-                              ? STORE_UNCONFIRMED
-                              : STORE_CHECKING);
+        claim_set_access(claim,
+                         claim->waiting_us != 0 && c->now_us - claim->waiting_us > patience_us
+                             ? STORE_UNCONFIRMED
+                             : STORE_CHECKING);
     }
 }
 
@@ -74,7 +63,7 @@ static void finish(struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
 
-    store_claim_image_changed(claim); /* it may have changed during the check */
+    claim_marks_image_changed(claim); /* it may have changed during the check */
     if (store_access(c) != STORE_GRANTED) {
         const char *why = store_access_failure(store_access(c));
 
@@ -89,15 +78,6 @@ static void finish(struct store_claim *claim)
                                                           : LOCATION_UNDECIDED);
     claim->step = CLAIM_IDLE;
     claim->done(&claim->store.task);
-}
-
-static bool is_marked_as_copy(const struct task *t)
-{
-    const struct bytes name = own_config(config_view_of(t->core->config, t->core->image).cluster,
-                                         BYTES(REMOTE_COPY_SETTING));
-
-    return name.len > 0 &&
-           (bytes_equal(name, cluster_own_name(t->core->image, t->arena)) || t->arena->exhausted);
 }
 
 static bool is_own(const struct store_claim *claim)
@@ -153,7 +133,7 @@ static bool pause_for_retention(struct store_claim *claim)
                  "log.retention.ms=%" PRId64 " log.retention.bytes=%" PRId64, h->retention_ms,
                  h->retention_bytes);
     }
-    set_access(claim, STORE_KEEPS_MORE);
+    claim_set_access(claim, STORE_KEEPS_MORE);
     return true;
 }
 
@@ -167,7 +147,7 @@ static bool pause_as_moved_copy(struct store_claim *claim)
         log_error("this cluster is a copy in a new location; uploads and retention are paused",
                   "advice=\"%s\"", store_access_failure(STORE_MOVED_COPY));
     }
-    set_access(claim, STORE_MOVED_COPY);
+    claim_set_access(claim, STORE_MOVED_COPY);
     return true;
 }
 
@@ -201,7 +181,7 @@ static void visit_folder(struct task *t, const struct object_entry *entry)
 static void fail_to_read(struct store_claim *claim)
 {
     if (store_access(claim->store.task.core) == STORE_CHECKING) {
-        set_access(claim, STORE_UNREACHABLE);
+        claim_set_access(claim, STORE_UNREACHABLE);
     }
     finish(claim);
 }
@@ -291,7 +271,7 @@ static void folders_listed(struct task *t)
     } else if (claim->has_found_folder) {
         find_backup(claim);
     } else {
-        set_access(claim, STORE_WRONG);
+        claim_set_access(claim, STORE_WRONG);
         finish(claim);
     }
 }
@@ -372,14 +352,7 @@ static void decide(struct store_claim *claim)
     struct remote_folders_summary folders = remote_folders_summarize(c->image);
 
     claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
-    if (is_marked_as_copy(&claim->store.task) || image_backup(c->image).is_copy) {
-        directory_location_update(c, LOCATION_IS_MARKED);
-    }
-    if (is_marked_as_copy(&claim->store.task)) {
-        claim->holds = false;
-        claim->evidence = EVIDENCE_PENDING;
-        claim->watch = (struct claim_watch){0};
-        set_access(claim, STORE_USED_BY_OTHER);
+    if (claim_marks_apply(claim)) {
         finish(claim);
     } else if (has_newer_backup(claim)) {
         keep_waiting(claim, REPORT_US);
@@ -473,7 +446,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
         claim->is_current &= heartbeat_lists(h, store_process_of(c, image_broker_at(c->image, i)));
     }
     if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
-        set_access(claim, STORE_GRANTED);
+        claim_set_access(claim, STORE_GRANTED);
     } else {
         keep_waiting(claim, REPORT_US);
     }
@@ -500,7 +473,7 @@ static void watch_foreign(struct store_claim *claim)
                 "another running cluster has this one's identity; the object store is only read",
                 "cluster=%.*s", BYTES_ARG(image_cluster_id(c->image)));
         }
-        set_access(claim, STORE_USED_BY_OTHER);
+        claim_set_access(claim, STORE_USED_BY_OTHER);
         tell_controller(claim, (struct alter_remote_folders_request){
                                    .is_copy = true, .reclaim_term = claim->read.reclaim_term});
         return;
@@ -510,7 +483,8 @@ static void watch_foreign(struct store_claim *claim)
         w->is_old || w->changes > 0 || (claim_is_stranger(claim) && !w->has_granted_peer);
 
     if (!is_paused) {
-        set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
+        claim_set_access(claim,
+                         store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
         keep_waiting(claim, claim_watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
     }
     if (!is_paused && (claim->is_readable || !claim->exists || w->written_ms == 0) &&
@@ -608,43 +582,6 @@ static void schemas_added(struct task *t)
     claim->has_newer_schemas = t->err == OK && claim->restored.error_code == KAFKA_NONE;
     t->err = OK;
     finish(claim);
-}
-
-static bool has_removable_mark(const struct core *c, const struct image *image)
-{
-    return image_backup(image).is_copy ||
-           own_config(config_view_of(c->config, image).cluster, BYTES(REMOTE_COPY_SETTING)).len > 0;
-}
-
-void store_claim_note_confirmation(struct store_claim *claim, const struct image *old)
-{
-    struct core *c = claim->store.task.core;
-
-    if (claim->has_registered && old != NULL &&
-        (remote_folders_summarize(c->image).reclaim_term >
-             remote_folders_summarize(old).reclaim_term ||
-         (has_removable_mark(c, old) && !has_removable_mark(c, c->image)))) {
-        directory_location_update(c, LOCATION_IS_DECIDED);
-        claim->evidence = claim->watch.peer_evidence = EVIDENCE_PENDING;
-    }
-    claim->has_registered =
-        !c->node->repairs && (!c->node->options.clustered || registration_is_known(c));
-}
-
-void store_claim_image_changed(struct store_claim *claim)
-{
-    struct core *c = claim->store.task.core;
-
-    if ((directory_location(c) != LOCATION_SAME || claim->watch.peer_evidence == EVIDENCE_COPY) &&
-        remote_folders_summarize(c->image).is_copy) {
-        claim->evidence = claim->watch.peer_evidence = EVIDENCE_PENDING;
-        /* Metadata from before the registration may have a mark that was removed long ago. */
-        if (!registration_is_awaited(c)) {
-            directory_location_update(c, image_backup(c->image).is_copy ? LOCATION_IS_MARKED
-                                                                        : LOCATION_IS_COPY);
-        }
-        set_access(claim, STORE_USED_BY_OTHER);
-    }
 }
 
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)

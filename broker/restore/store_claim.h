@@ -96,9 +96,5 @@ struct store_claim {
 
 /* Reads the heartbeat, and updates the node's access. `done` finds a failure in the task. The image must have __remote_log_state. */
 void store_claim_check(struct store_claim *claim, bool is_writer, task_step *done);
-/* Call for each new image. `old` is the previous one, or NULL. */
-void store_claim_note_confirmation(struct store_claim *claim, const struct image *old);
-/* Ends the pause once the metadata marks the cluster as a copy, because the checks stop then. */
-void store_claim_image_changed(struct store_claim *claim);
 /* Fills in the process ids, store id and rank of a new heartbeat. `may_write` must be true. Uses the task's arena. */
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h);

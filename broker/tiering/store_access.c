@@ -4,11 +4,18 @@
  */
 #include "broker/tiering/store_access.h"
 
+#include "broker/objects/object_store.h"
 #include "broker/tiering/tiering_core.h"
 
 enum store_access store_access(const struct core *c)
 {
     return store_has_heartbeats(c) ? c->tiering->access : STORE_GRANTED;
+}
+
+bool store_may_be_of_original(const struct core *c)
+{
+    return object_store_exists(c->node) && store_access(c) != STORE_GRANTED &&
+           (store_access(c) == STORE_MOVED_COPY || c->node->has_unconfirmed_location);
 }
 
 int64_t store_process_of(const struct core *c, const struct image_broker *b)

@@ -49,6 +49,9 @@ static inline bool store_is_of_original(const struct core *c)
     return store_access(c) == STORE_USED_BY_OTHER || store_access(c) == STORE_MOVED_COPY;
 }
 
+/* True if this node has no access, and is not known to be in its place. Requests that a later reclaim would carry out are refused then. */
+bool store_may_be_of_original(const struct core *c);
+
 /* On core 0. The other cores follow a moment later. */
 void store_access_set(struct core *c, enum store_access access);
 
