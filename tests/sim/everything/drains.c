@@ -7,14 +7,13 @@
  */
 #include "broker/image/broker_loads.h"
 #include "broker/image/cordon.h"
-#include "tests/sim/command.h"
 #include "tests/sim/everything/replicas.h"
+#include "tests/sim/everything/terminal.h"
 
 enum {
     NODES = 5, /* the metadata quorum must survive the loss of two */
     KILLS = 4,
     REQUESTS_MAX = 60,
-    TRIES_MAX = 60,
 };
 
 struct drain {
@@ -30,26 +29,7 @@ static void draw(struct world *w, void *state)
 
 static void set_up(struct world *w, void *state)
 {
-    ((struct drain *)state)->how = (struct command){.machine = sim_node_add(w->sim, "10.0.6.21"),
-                                                    .arena = &w->scratch,
-                                                    .user = world_user(w, WORLD_ADMIN)};
-}
-
-static struct command_result weir(struct world *w, struct drain *d, const char *line,
-                                  uint32_t dies_at)
-{
-    d->how.dies_at = dies_at;
-    return command_run(&d->how, "%s --timeout 2 -b %s", line, w->cluster.voters[0].at.host);
-}
-
-static void insist(struct world *w, struct drain *d, const char *line)
-{
-    struct command_result r;
-
-    for (int i = 0; (r = weir(w, d, line, 0)).status != 0; i++) {
-        SCENARIO_CHECK(i < TRIES_MAX, "without faults, '%s' fails: %s", line, r.err);
-        sim_run_for(w->sim, SECOND_US);
-    }
+    ((struct drain *)state)->how = terminal_add(w, "10.0.6.21");
 }
 
 static void check_empty(const struct world *w, const struct drain *d)
@@ -65,7 +45,7 @@ static void undo_earlier_drain(struct world *w, struct drain *d)
 {
     for (int b = 0; b < w->cluster.count; b++) {
         if (cordon_is_set(replicas_image(w), b)) {
-            insist(w, d, world_text(w, "cluster add %d --yes", b));
+            terminal_insist(w, d->how, world_text(w, "cluster add %d --yes", b));
         }
     }
 }
@@ -77,7 +57,7 @@ static void drain_during_outage(struct world *w, struct drain *d, const char *li
         cluster_stage_down(&w->cluster, b);
     }
     for (int i = 0; i < KILLS; i++) {
-        if (weir(w, d, line, 1 + (uint32_t)world_below(w, REQUESTS_MAX)).status == 0) {
+        if (terminal_run(w, d->how, line, 1 + (uint32_t)world_below(w, REQUESTS_MAX)).status == 0) {
             check_empty(w, d);
         }
     }
@@ -97,13 +77,13 @@ static void quiet(struct world *w, void *state)
     }
     const char *line = world_text(w, "cluster drain %d --yes", d->node);
 
-    insist(w, d, "balancer resume");
+    terminal_insist(w, d->how, "balancer resume");
     undo_earlier_drain(w, d);
     replicas_await_ready(w);
     drain_during_outage(w, d, line);
-    insist(w, d, line);
+    terminal_insist(w, d->how, line);
     check_empty(w, d);
-    insist(w, d, "balancer pause");
+    terminal_insist(w, d->how, "balancer pause");
 }
 
 const struct part drains_part = {

@@ -42,7 +42,7 @@ const struct part_row part_rows[] = {
     {.name = "two_replicas",   .percent = 30,  .excludes = "level_0"},
     {.name = "balancer",       .percent = 20,  .part = &balancer_part, .excludes = "level_0"},
     {.name = "voters",         .percent = 25,  .part = &voters_part, .needs = "balancer"},
-    {.name = "drains",         .percent = 35,  .part = &drains_part, .needs = "balancer", .excludes = "voters"},
+    {.name = "drains",         .percent = 35,  .part = &drains_part, .needs = "balancer"},
     {.name = "settings",       .percent = 100, .part = &settings_part},
     {.name = "levels",         .percent = 100, .part = &levels_part},
     {.name = "logins",         .percent = 60,  .part = &logins_part, .excludes = "level_0"},

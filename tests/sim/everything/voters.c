@@ -12,10 +12,10 @@
 #include "broker/image/broker_loads.h"
 #include "broker/image/cordon.h"
 #include "broker/metadata/metadata_internal.h"
-#include "tests/sim/command.h"
 #include "tests/sim/everything/replicas.h"
+#include "tests/sim/everything/terminal.h"
 
-enum { CORDON_PERCENT = 12, KILLS = 2, REQUESTS_MAX = 250, TRIES_MAX = 60 };
+enum { CORDON_PERCENT = 12, KILLS = 2, REQUESTS_MAX = 250 };
 enum { JOIN_PATIENCE_US = 60 * SECOND_US, UNREGISTERED_US = 3 * SECOND_US };
 
 struct replacement {
@@ -36,10 +36,7 @@ static void draw(struct world *w, void *state)
 
 static void set_up(struct world *w, void *state)
 {
-    ((struct replacement *)state)->how =
-        (struct command){.machine = sim_node_add(w->sim, "10.0.6.20"),
-                         .arena = &w->scratch,
-                         .user = world_user(w, WORLD_ADMIN)};
+    ((struct replacement *)state)->how = terminal_add(w, "10.0.6.20");
 }
 
 /* Returns NULL if there is no controller. */
@@ -84,23 +81,6 @@ static void watch(struct world *w, void *state)
                    "the metadata quorum has only %d voters", count);
 }
 
-static struct command_result weir(struct world *w, struct replacement *v, const char *line,
-                                  uint32_t dies_at)
-{
-    v->how.dies_at = dies_at;
-    return command_run(&v->how, "%s --timeout 2 -b %s", line, w->cluster.voters[0].at.host);
-}
-
-static void insist(struct world *w, struct replacement *v, const char *line)
-{
-    struct command_result r;
-
-    for (int i = 0; (r = weir(w, v, line, 0)).status != 0; i++) {
-        SCENARIO_CHECK(i < TRIES_MAX, "without faults, '%s' fails: %s", line, r.err);
-        sim_run_for(w->sim, SECOND_US);
-    }
-}
-
 static const char *cordon_line(struct world *w, const struct replacement *v, bool cordons)
 {
     return world_text(w, "config %s --broker %d",
@@ -113,13 +93,13 @@ static void act(struct world *w, void *state)
     struct replacement *v = state;
 
     if (image != NULL && world_chance(w, CORDON_PERCENT)) {
-        (void)weir(w, v, cordon_line(w, v, !cordon_is_set(image, v->replaced)), 0);
+        (void)terminal_run(w, v->how, cordon_line(w, v, !cordon_is_set(image, v->replaced)), 0);
     }
 }
 
 static void calm(struct world *w, void *state)
 {
-    insist(w, state, cordon_line(w, state, false));
+    terminal_insist(w, ((struct replacement *)state)->how, cordon_line(w, state, false));
 }
 
 static void replace(struct world *w, struct replacement *v)
@@ -127,9 +107,9 @@ static void replace(struct world *w, struct replacement *v)
     const char *line = world_text(w, "cluster replace %d --yes", v->replaced);
 
     for (int i = 0; i < KILLS; i++) {
-        (void)weir(w, v, line, 1 + (uint32_t)world_below(w, REQUESTS_MAX));
+        (void)terminal_run(w, v->how, line, 1 + (uint32_t)world_below(w, REQUESTS_MAX));
     }
-    insist(w, v, line);
+    terminal_insist(w, v->how, line);
     const struct image *image = replicas_image(w);
 
     SCENARIO_CHECK(image_broker_find(image, v->replaced) == NULL &&
@@ -194,7 +174,7 @@ static void die_while_joining(struct world *w, struct replacement *v)
     SCENARIO_CHECK(sim_run_until(w->sim, is_admitted, &j, JOIN_PATIENCE_US),
                    "the controller does not admit broker %d", j.node);
     lose(w, j.node);
-    insist(w, v, world_text(w, "cluster replace %d --yes", j.node));
+    terminal_insist(w, v->how, world_text(w, "cluster replace %d --yes", j.node));
     await_departure(w, &j);
 }
 
@@ -241,11 +221,11 @@ static void quiet(struct world *w, void *state)
     }
     replicas_await_ready(w);
     lose(w, v->replaced);
-    insist(w, v, "balancer resume");
+    terminal_insist(w, v->how, "balancer resume");
     replace(w, v);
     die_while_joining(w, v);
     run_unregistered(w, v);
-    insist(w, v, "balancer pause");
+    terminal_insist(w, v->how, "balancer pause");
     start_again(w, v->replaced);
     replicas_await_ready(w);
 }
