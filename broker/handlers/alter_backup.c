@@ -14,6 +14,10 @@
 
 enum { KEEP_MS = 7 * 24 * 3600 * 1000, KEEP_MS_MIN = 1000, TOPIC_BYTES_MAX = 249 };
 
+static const char may_be_copy[] =
+    "This cluster has no access to the store yet, and may be a copy. Try again in two minutes, and "
+    "see 'weir cluster health' if it persists.";
+
 struct backup_change {
     struct metadata_change change;
     struct request *rq;
@@ -21,15 +25,25 @@ struct backup_change {
     struct alter_backup_response *out;
 };
 
+/* A controller without the broker role never uses the store, so this tests the settings. */
+static bool has_store(const struct core *c)
+{
+    return bytes_trim(config_text(c->config, CONFIG_WEIR_REMOTE_URL)).len > 0 &&
+           store_has_heartbeats(c);
+}
+
 /* This and the next two functions change *r, or return why they refuse. */
 static const char *enable(const struct core *c, int64_t keep_ms, struct backup_record *r)
 {
-    if (bytes_trim(config_text(c->config, CONFIG_WEIR_REMOTE_URL)).len == 0 ||
-        !store_has_heartbeats(c)) {
+    if (!has_store(c)) {
         return "Cannot enable the backup: " BACKUP_NEEDS_STORE ".";
     }
     if (keep_ms != 0 && (keep_ms < KEEP_MS_MIN || keep_ms > BACKUP_KEEP_MS_MAX)) {
         return "The backup's retention must be between 1 second and 100 years.";
+    }
+    if (keep_ms != 0 && keep_ms < r->keep_ms && r->state != BACKUP_OFF && !r->is_copy &&
+        store_may_be_of_original(c)) {
+        return may_be_copy;
     }
     if (keep_ms != 0 || r->state == BACKUP_OFF) {
         r->keep_ms = keep_ms != 0 ? keep_ms : KEEP_MS;
@@ -91,9 +105,11 @@ static const char *alter(const struct backup_change *b, const struct image *imag
         b->out->number = ++r->verify;
         return NULL;
     }
+    if (!has_store(b->change.from)) { /* it cannot tell whether it is a copy */
+        return "Cannot erase anything: " BACKUP_NEEDS_STORE ".";
+    }
     if (store_may_be_of_original(b->change.from)) {
-        return "This cluster has no access to the store yet, and may be a copy. Try again in two "
-               "minutes, and see 'weir cluster health' if it persists.";
+        return may_be_copy;
     }
     if (image_running_restore(image) != NULL) {
         return "A restore is running, and may need what this would erase. Try again afterwards.";

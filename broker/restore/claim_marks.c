@@ -4,6 +4,7 @@
  */
 #include "broker/restore/claim_marks.h"
 
+#include "base/log.h"
 #include "broker/controller/registration.h"
 #include "broker/image/backup_state.h"
 #include "broker/image/config_view.h"
@@ -35,6 +36,24 @@ bool claim_marks_apply(struct store_claim *claim)
         claim_set_access(claim, STORE_USED_BY_OTHER);
     }
     return is_marked;
+}
+
+/* The controller refuses such changes only if it is a broker, because only brokers read the heartbeat. */
+struct alter_remote_folders_request claim_marks_spare_backup(const struct store_claim *claim)
+{
+    const struct backup_record r = image_backup(claim->store.task.core->image);
+    const struct cluster_heartbeat *h = &claim->read;
+    const bool original_may_have_backup = h->backup_term != 0 || !claim->is_readable;
+
+    if (!original_may_have_backup || r.state == BACKUP_OFF ||
+        (r.state != BACKUP_ERASING && r.keep_ms >= h->backup_keep_ms)) {
+        return (struct alter_remote_folders_request){0};
+    }
+    log_warn("this cluster is a copy; undoing its erasure or shorter retention of the backup",
+             "keep_ms=%" PRId64, MAX(r.keep_ms, h->backup_keep_ms));
+    return (struct alter_remote_folders_request){.backup_term = r.term + 1,
+                                                 .backup_keep_ms = h->backup_keep_ms,
+                                                 .is_backup_enabled = h->is_backup_enabled};
 }
 
 static bool has_removable_mark(const struct core *c, const struct image *image)

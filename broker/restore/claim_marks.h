@@ -9,6 +9,9 @@
 
 /* Call during a check. Returns true, and withdraws access, if REMOTE_COPY_SETTING names this cluster. The check must then end. */
 bool claim_marks_apply(struct store_claim *claim);
+/* For a cluster that was recognized as a copy. Returns a request that undoes its erasure of the backup or its shorter retention, which
+ * a later confirmation would apply to the original's backup. backup_term is 0 if there is nothing to undo. */
+struct alter_remote_folders_request claim_marks_spare_backup(const struct store_claim *claim);
 /* Call for each new image. `old` is the previous one, or NULL. */
 void claim_marks_note_confirmation(struct store_claim *claim, const struct image *old);
 /* Ends the pause once the metadata marks the cluster as a copy, because the checks stop then. */

@@ -458,6 +458,20 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     }
 }
 
+/* Ends the check of a recognized copy. `is_recorded` marks the copy in the metadata. Returns false if there is nothing to report. */
+static bool report_copy(struct store_claim *claim, bool is_recorded)
+{
+    struct alter_remote_folders_request request = claim_marks_spare_backup(claim);
+
+    if (!is_recorded && request.backup_term == 0) {
+        return false;
+    }
+    request.is_copy = is_recorded;
+    request.reclaim_term = claim->read.reclaim_term;
+    tell_controller(claim, request);
+    return true;
+}
+
 static void watch_foreign(struct store_claim *claim)
 {
     struct core *c = claim->store.task.core;
@@ -474,8 +488,7 @@ static void watch_foreign(struct store_claim *claim)
                 "cluster=%.*s", BYTES_ARG(image_cluster_id(c->image)));
         }
         claim_set_access(claim, STORE_USED_BY_OTHER);
-        tell_controller(claim, (struct alter_remote_folders_request){
-                                   .is_copy = true, .reclaim_term = claim->read.reclaim_term});
+        (void)report_copy(claim, true);
         return;
     }
     const bool is_paused = pause_for_retention(claim) || pause_as_moved_copy(claim);
@@ -493,10 +506,10 @@ static void watch_foreign(struct store_claim *claim)
         claim->reclaim_term = claim->read.reclaim_term;
         claim->takeovers = MIN(claim->read.takeovers, INT32_MAX - 1) + 1;
     }
-    if (must_record_copy(claim)) {
-        tell_controller(claim, (struct alter_remote_folders_request){
-                                   .is_copy = true, .reclaim_term = claim->read.reclaim_term});
-    } else if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
+    if (store_access(c) == STORE_MOVED_COPY && report_copy(claim, must_record_copy(claim))) {
+        return;
+    }
+    if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
         tell_controller(claim, (struct alter_remote_folders_request){.is_old = true});
     } else if (claim->has_reported_old && !claim->has_newer_schemas && !claim->may_write) {
         add_newer_schemas(claim);

@@ -17,7 +17,8 @@
  * OLD       If the heartbeat shows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
  * RETENTION If the heartbeat has a longer default retention, the takeover waits for the operator.
  * BACKUP    If the heartbeat has a later term of the continuous backup, the metadata takes over its state first. So its objects are spared.
- *           If no heartbeat tells of a backup, the backup's newest head does.
+ *           If no heartbeat tells of a backup, the backup's newest head does. A recognized copy undoes its own erasure of the
+ *           backup, and a retention that is shorter than the heartbeat's.
  * LEVEL     Below feature level 5 a heartbeat has no ids, so a node asks the other brokers whether they have access. A copy then
  *           remembers what it is in REMOTE_COPY_SETTING.
  *

@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import time
 
+import tls_cluster
 from cli import CHECK, DENIED, OK, PARTLY, REFUSED, USAGE, attempt, retry, rows, weir
 from cluster import Cluster
 from node import WAIT_S, WEIR, Node, Tests, free_port, until
@@ -112,6 +113,38 @@ def a_copy_of_the_disk_leaves_the_backup_alone():
             weir(copy.at, "backup", "purge", "--all", "--yes", expect=REFUSED)
         assert not files_with(store, b"copied-record")
         weir(node.at, "backup", "verify")
+
+
+def a_copy_with_a_separate_controller_undoes_its_erasure():
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder, contextlib.ExitStack() as stack:
+        store = pathlib.Path(folder, "store")
+        store.mkdir()
+        controller = tls_cluster.TlsMember(9, folder)
+        common = {**tls_cluster.voters([controller]), **dict(s.split("=") for s in FAST), "weir.remote.url": f"file://{store}",
+                  "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"}
+        controller.settings.update({**common, "process.roles": "controller"})
+        controller.listen("CONTROLLER")
+        controller.begin()
+        stack.callback(controller.stop)
+        settings = ("node.id=1", "process.roles=broker", *(f"{key}={value}" for key, value in common.items()))
+        with Node(*settings) as node:
+            write(node.at, "orders", "order-record")
+            retry(node.at, "topic", "create", "tiered", *TIERED)
+            retry(node.at, "backup", "enable")
+            await_checkpoint(node.at)
+            keep_ms = status(node.at)["keep_ms"]
+            node.stop()
+            copy = Node(*settings)
+            shutil.copytree(f"{node.data}/data", f"{copy.data}/data")
+        with copy:
+            retry(copy.at, "backup", "enable", "--keep", "1s", "--yes")
+            until(lambda: "undoing" in copy.log_of_this_start() and status(copy.at)["keep_ms"] == keep_ms, "the original's retention")
+            weir(copy.at, "backup", "disable")
+            until(lambda: status(copy.at)["state"] == "disabled", "the broker's metadata")
+            assert "cancelled" in weir(copy.at, "backup", "purge", "--all", "--yes", expect=PARTLY)[1]
+            retry(copy.at, "remote", "reclaim", "--all")
+            await_checkpoint(copy.at)
+            assert status(copy.at)["keep_ms"] == keep_ms and files_with(store, b"order-record")
 
 
 def three_nodes_continue_without_their_writer():
@@ -352,6 +385,7 @@ tests.test(secrets_are_left_out_or_encrypted)
 tests.test(damage_is_repaired_and_a_deleted_topic_is_purged)
 tests.test(wrong_settings_and_missing_rights_are_refused)
 tests.test(a_copy_of_the_disk_leaves_the_backup_alone)
+tests.test(a_copy_with_a_separate_controller_undoes_its_erasure)
 tests.test(three_nodes_continue_without_their_writer)
 tests.test(shared_objects_survive_older_disks_and_other_clusters)
 tests.test(a_purge_names_uncompacted_values)

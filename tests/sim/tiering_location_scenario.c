@@ -5,6 +5,7 @@
  */
 #include "tests/sim/tiering_location_stage.h"
 
+#include "broker/image/backup_state.h"
 #include "tests/sim/draws.h"
 
 enum { LOCATION_BYTES_MAX = 64 };
@@ -330,5 +331,74 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
     SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
     WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
     WAIT(s, all_have(s, STORE_GRANTED));
+    end(s);
+}
+
+static struct backup_record backup_of(const struct stage *s)
+{
+    return image_backup(node_core(s->cluster.brokers[0].node, 0)->image);
+}
+
+static void restart_with_heartbeats(struct stage *s, const char *interval_ms)
+{
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        cluster_stage_configure(&s->cluster, i, "weir.remote.heartbeat.interval.ms", interval_ms);
+    }
+    all_on(s);
+}
+
+SCENARIO(tiering_unconfirmed_copy_cannot_shorten_or_erase_the_backup, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
+    const struct command how = terminal(s);
+
+    WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
+    run_for(s, 10 * SECOND_US);
+    copy_elsewhere(s, KEEPS_TIMES);
+    all_on(s);
+    WAIT(s, command_run(&how, "backup disable" ORIGINAL).status == 0);
+    const char *err = command_run(&how, "backup enable --keep 1s --yes" ORIGINAL).err;
+
+    SCENARIO_CHECK(strstr(err, "a copy") != NULL, "the shorter retention is not refused: %s", err);
+    set_down(s, true); /* without heartbeats, the copy would use the store */
+    restart_with_heartbeats(s, "0");
+    WAIT(s, command_run(&how, "backup disable" ORIGINAL).status == 0);
+    err = command_run(&how, "backup purge --all --yes" ORIGINAL).err;
+    SCENARIO_CHECK(strstr(err, "Cannot erase") != NULL, "the erasure is not refused: %s", err);
+    end(s);
+}
+
+/* The store is down while the original makes the change, so the copy's metadata has it and the heartbeat does not. */
+SCENARIO(tiering_recognized_copy_undoes_what_would_erase_the_backup, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
+    const struct command how = terminal(s);
+
+    if (draw_option(run, "only_backup", 50)) {
+        delete_topic(s);
+        WAIT(s, folder_count(s) == 0);
+    }
+    WAIT(s, command_run(&how, "backup enable" ORIGINAL).status == 0);
+    run_for(s, 10 * SECOND_US);
+    const int64_t keep_ms = backup_of(s).keep_ms;
+
+    set_down(s, true);
+    if (run->seed / 2 % 2 == 0) {
+        WAIT(s, command_run(&how, "backup enable --keep 1s --yes" ORIGINAL).status == 0);
+    } else {
+        WAIT(s, command_run(&how, "backup disable" ORIGINAL).status == 0);
+        (void)command_run(&how, "backup purge --all --yes" ORIGINAL);
+        SCENARIO_CHECK(backup_of(s).state == BACKUP_ERASING, "the erasure has not begun");
+    }
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        move_by_copying(s, i);
+    }
+    set_down(s, false);
+    all_on(s);
+    run_for(s, 2 * LONG_WATCH_US);
+    SCENARIO_CHECK(backup_of(s).keep_ms == keep_ms && backup_of(s).state == BACKUP_ENABLED,
+                   "a confirmation of the copy would erase the original's backup");
     end(s);
 }

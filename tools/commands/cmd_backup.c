@@ -223,7 +223,8 @@ static void show_progress(struct cli *c, const struct describe_backup_response *
 static int await(struct cli *c, enum work work, int32_t number, struct arena *arena)
 {
     struct describe_backup_request request = {.with_details = true, .topic = BYTES("")};
-    uint64_t working_us = env_now_us(c->env), shown_us = working_us;
+    const uint64_t began_us = env_now_us(c->env);
+    uint64_t working_us = began_us, shown_us = began_us;
     struct describe_backup_response d;
 
     while (env_now_us(c->env) - working_us < PATIENCE_US) {
@@ -237,6 +238,12 @@ static int await(struct cli *c, enum work work, int32_t number, struct arena *ar
         }
         if (work == WORK_PURGE && is_in(&d, "disabled")) {
             return cli_fail(c, CLI_PARTLY, "the backup was disabled before the purge had finished");
+        }
+        if (work == WORK_ERASE && (is_in(&d, "disabled") || is_in(&d, "enabled")) &&
+            env_now_us(c->env) - began_us >= PROGRESS_US) { /* a broker's metadata may lag */
+            return cli_fail(
+                c, CLI_PARTLY,
+                "the erasure was cancelled, or has not begun; see 'weir backup status'");
         }
         working_us = d.has_details && d.failure.len == 0 ? env_now_us(c->env) : working_us;
         if (env_now_us(c->env) - shown_us >= PROGRESS_US) {
@@ -316,7 +323,9 @@ static int preview_purge(struct cli *c, const struct describe_backup_response *d
                                    : CLI_OK;
     }
     if (!d->has_details) {
-        return cli_fail(c, CLI_REFUSED, "no broker is writing a backup; see 'weir backup status'");
+        return cli_fail(c, CLI_REFUSED,
+                        "no broker is writing a backup; after a restart, try again in two minutes, "
+                        "or see 'weir backup status'");
     }
     if (!d->may_alter) {
         return cli_fail(c, CLI_DENIED, "a purge needs Alter on the cluster");
