@@ -40,6 +40,9 @@ void backup_describe(const struct core *c, struct describe_backup_response *out)
     out->is_stuck = bytes_starts_with(out->failure, BYTES(BACKUP_JOB_FAILURE));
     out->has_key = backup_secret_key(c).len > 0;
     out->purged = r.purged;
+    out->may_be_copy =
+        r.state != BACKUP_OFF && !r.is_copy &&
+        (!object_store_exists(c->node) || !store_has_heartbeats(c) || store_may_be_of_original(c));
 }
 
 static void add_text(struct string_array *list, struct bytes text, struct arena *arena)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Writing a continuous backup with real processes: secrets, damage, purges, rights, a copied disk, and the loss of the writer."""
+import concurrent.futures
 import contextlib
 import pathlib
 import shutil
@@ -115,7 +116,7 @@ def a_copy_of_the_disk_leaves_the_backup_alone():
         weir(node.at, "backup", "verify")
 
 
-def a_copy_with_a_separate_controller_undoes_its_erasure():
+def a_copy_with_a_separate_controller_erases_nothing():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder, contextlib.ExitStack() as stack:
         store = pathlib.Path(folder, "store")
         store.mkdir()
@@ -137,14 +138,23 @@ def a_copy_with_a_separate_controller_undoes_its_erasure():
             copy = Node(*settings)
             shutil.copytree(f"{node.data}/data", f"{copy.data}/data")
         with copy:
-            retry(copy.at, "backup", "enable", "--keep", "1s", "--yes")
-            until(lambda: "undoing" in copy.log_of_this_start() and status(copy.at)["keep_ms"] == keep_ms, "the original's retention")
-            weir(copy.at, "backup", "disable")
-            until(lambda: status(copy.at)["state"] == "disabled", "the broker's metadata")
-            assert "cancelled" in weir(copy.at, "backup", "purge", "--all", "--yes", expect=PARTLY)[1]
-            retry(copy.at, "remote", "reclaim", "--all")
+            retry(copy.at, "backup", "disable")
+            for command in (("enable", "--keep", "1s"), ("purge", "--all")):
+                assert "may be a copy" in weir(copy.at, "backup", *command, "--yes", expect=REFUSED)[1]
+            retry(copy.at, "remote", "reclaim", "--all", "--force")
+            retry(copy.at, "backup", "enable")
             await_checkpoint(copy.at)
             assert status(copy.at)["keep_ms"] == keep_ms and files_with(store, b"order-record")
+
+
+def a_cancelled_erasure_says_so():
+    with node_with_store() as (node, _), concurrent.futures.ThreadPoolExecutor() as pool:
+        await_checkpoint(node.at)
+        weir(node.at, "backup", "disable")
+        erasure = pool.submit(weir, node.at, "backup", "purge", "--all", "--yes", expect=PARTLY)
+        until(lambda: status(node.at)["state"] == "erasing", "the erasure")
+        weir(node.at, "backup", "disable")
+        assert "cancelled" in erasure.result()[1]
 
 
 def three_nodes_continue_without_their_writer():
@@ -385,7 +395,8 @@ tests.test(secrets_are_left_out_or_encrypted)
 tests.test(damage_is_repaired_and_a_deleted_topic_is_purged)
 tests.test(wrong_settings_and_missing_rights_are_refused)
 tests.test(a_copy_of_the_disk_leaves_the_backup_alone)
-tests.test(a_copy_with_a_separate_controller_undoes_its_erasure)
+tests.test(a_copy_with_a_separate_controller_erases_nothing)
+tests.test(a_cancelled_erasure_says_so)
 tests.test(three_nodes_continue_without_their_writer)
 tests.test(shared_objects_survive_older_disks_and_other_clusters)
 tests.test(a_purge_names_uncompacted_values)

@@ -6,6 +6,7 @@
 #include "tests/sim/tiering_location_stage.h"
 
 #include "broker/image/backup_state.h"
+#include "schema/alter_backup.h"
 #include "tests/sim/draws.h"
 
 enum { LOCATION_BYTES_MAX = 64 };
@@ -288,6 +289,20 @@ SCENARIO(tiering_removed_mark_does_not_confirm_a_later_copy, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* Sends the request itself, because the command refuses before it asks the controller. */
+static void expect_refusal(struct stage *s, const char *action, int64_t keep_ms, const char *text)
+{
+    const struct alter_backup_request request = {
+        .action = bytes_of(action), .keep_ms = keep_ms, .topic = BYTES("")};
+    struct alter_backup_response response;
+
+    WAIT(s, script_try(s->model.client, 0, API_ALTER_BACKUP, &request, &response));
+    const char *message =
+        (const char *)arena_format(&s->scratch, "%.*s%c", BYTES_ARG(response.error_message), 0).at;
+
+    SCENARIO_CHECK(strstr(message, text) != NULL, "'%s' is not refused: %s", action, message);
+}
+
 /* Without a tiered topic there is nothing to reclaim. */
 SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SEEDS)
 {
@@ -312,6 +327,7 @@ SCENARIO(tiering_copy_with_only_a_backup_waits_until_that_is_enabled, SIM_FEW_SE
         const char *err = command_run(&how, "backup purge --all --yes" ORIGINAL).err;
 
         SCENARIO_CHECK(strstr(err, "may be a copy") != NULL, "the erasure is not refused: %s", err);
+        expect_refusal(s, "erase", 0, "may be a copy");
     }
     WAIT(s, strstr(command_run(&how, "backup status" ORIGINAL).err, "backup enable") != NULL);
     SCENARIO_CHECK(erases_early || strstr(command_run(&how, "cluster health" ORIGINAL).out,
@@ -361,11 +377,13 @@ SCENARIO(tiering_unconfirmed_copy_cannot_shorten_or_erase_the_backup, SIM_FEW_SE
     const char *err = command_run(&how, "backup enable --keep 1s --yes" ORIGINAL).err;
 
     SCENARIO_CHECK(strstr(err, "a copy") != NULL, "the shorter retention is not refused: %s", err);
+    expect_refusal(s, "enable", 1000, "a copy");
     set_down(s, true); /* without heartbeats, the copy would use the store */
     restart_with_heartbeats(s, "0");
     WAIT(s, command_run(&how, "backup disable" ORIGINAL).status == 0);
     err = command_run(&how, "backup purge --all --yes" ORIGINAL).err;
-    SCENARIO_CHECK(strstr(err, "Cannot erase") != NULL, "the erasure is not refused: %s", err);
+    SCENARIO_CHECK(strstr(err, "a copy") != NULL, "the erasure is not refused: %s", err);
+    expect_refusal(s, "erase", 0, "Cannot erase");
     end(s);
 }
 

@@ -54,6 +54,16 @@ static int print_result(struct cli *c, const char *result)
     return cli_table_end(t);
 }
 
+/* A confirmation of the copy would apply the request to the original's backup. */
+static int refuse_if_copy(struct cli *c, const struct describe_backup_response *d)
+{
+    return !d->may_be_copy
+               ? CLI_OK
+               : cli_fail(c, CLI_REFUSED,
+                          "this cluster has no access to the store yet, and may be a copy; try "
+                          "again in two minutes, and see 'weir backup status' if it persists");
+}
+
 int command_backup_enable(struct cli *c)
 {
     struct describe_backup_response d;
@@ -69,6 +79,7 @@ int command_backup_enable(struct cli *c)
     CLI_TRY(backup_connect(c));
     CLI_TRY(describe(c, &d));
     if (!is_in(&d, "off") && keep_ms != 0 && keep_ms < d.keep_ms) {
+        CLI_TRY(refuse_if_copy(c, &d));
         CLI_TRY(cli_confirm(
             c, cli_cstr(c->arena,
                         arena_format(c->arena, "Delete the checkpoints that are older than %s",
@@ -317,6 +328,7 @@ int command_backup_verify(struct cli *c)
 
 static int preview_purge(struct cli *c, const struct describe_backup_response *d)
 {
+    CLI_TRY(refuse_if_copy(c, d));
     if (cli_has(c, CLI_OPT_ALL)) {
         cli_note(c, "this erases the whole backup, including the newest checkpoint");
         return is_in(d, "enabled") ? cli_fail(c, CLI_REFUSED, "run 'weir backup disable' first")
