@@ -301,7 +301,8 @@ void kafka_link_poll(struct kafka_link *l, int64_t timeout_us)
         ready(l, events[i].ready);
     }
     bool asked = !l->connected || l->waiting_count > 0;
-    if (l->socket >= 0 && asked && env_now_us(l->env) > l->progress_us + PATIENCE_US) {
+    if (l->socket >= 0 && asked &&
+        env_now_us(l->env) > l->progress_us + PATIENCE_US + l->extra_wait_us) {
         kafka_link_drop(l);
     }
 }

@@ -36,6 +36,7 @@ struct kafka_link {
     struct buf user;
     uint32_t drops; /* connections that have ended or failed so far */
     uint64_t next_us, progress_us;
+    uint64_t extra_wait_us; /* added to the 8 s after which a silent connection is dropped */
     struct buf in, out;
     size_t out_sent;
     int32_t correlation_id; /* of the next request */

@@ -108,6 +108,11 @@ static bool exchange(struct script_client *c, int broker, struct script_request 
     return sim_run_until(c->stage->run->sim, is_idle, c, request.wait_us);
 }
 
+void script_client_set_extra_wait(struct script_client *c, uint64_t us)
+{
+    c->link.extra_wait_us = us;
+}
+
 void script_client_use_old_transactions(struct script_client *c)
 {
     c->uses_old_transactions = true;

@@ -41,6 +41,9 @@ void script_sleep(const struct script_client *c, uint64_t us);
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response);
 
+/* The client drops a connection after 8 s without a response. This adds `us` to that time. */
+void script_client_set_extra_wait(struct script_client *c, uint64_t us);
+
 /* Like script_call(), with one attempt to connect, and at most SCRIPT_TRY_US in all. `broker` -1
  * fails at once. After false, the request may still take effect. */
 bool script_try(struct script_client *c, int broker, int16_t api, const void *request,

@@ -108,7 +108,13 @@ bool tiered_write(struct tiered_model *m, int32_t partition, int32_t records)
 static bool call(const struct tiered_model *m, int broker, int16_t api, const void *request,
                  void *response)
 {
-    return (m->awaits_trims ? script_call : script_try)(m->client, broker, api, request, response);
+    /* While the store is down, the controller responds only after FOLDER_DELETION_WAIT_US. */
+    script_client_set_extra_wait(m->client, SCRIPT_TRY_US);
+    const bool has_response =
+        (m->awaits_trims ? script_call : script_try)(m->client, broker, api, request, response);
+
+    script_client_set_extra_wait(m->client, 0);
+    return has_response;
 }
 
 enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t offset)

@@ -49,8 +49,10 @@ SCENARIO(tiering_trim_waits_for_the_folder_of_disabled_tiering, SIM_FEW_SEEDS)
 
     set_down(s, true);
     for (int i = 0; i < 2; i++) {
-        SCENARIO_CHECK(tiered_alter(&s->model, TIERED_TOPIC, DISABLE) == KAFKA_REQUEST_TIMED_OUT,
-                       "disabling is acknowledged without the store");
+        const enum kafka_error e = tiered_alter(&s->model, TIERED_TOPIC, DISABLE);
+
+        SCENARIO_CHECK(e == KAFKA_REQUEST_TIMED_OUT,
+                       "without the store, disabling ends with error %d in round %d", e, i);
         SCENARIO_CHECK(tiered_trim(&s->model, 0, acked_end(s)) == KAFKA_REQUEST_TIMED_OUT,
                        "a trim is acknowledged without the store");
         alter(s, SETTINGS("retention.bytes", "-1"));
