@@ -2,6 +2,7 @@
  *
  * The metadata marks a copy in its folders, in its backup record, or below feature level 5 in REMOTE_COPY_SETTING. A reclaim, or the
  * removal of a mark, confirms the copy (store_claim.h). The functions run on core 0, and update the node's access and saved location.
+ * A copy's pending changes of the backup are checked here too, because a confirmation would carry them out.
  */
 #pragma once
 
