@@ -86,6 +86,15 @@ static bool lacks_journal_room(const struct store *s)
     return !s->reserve.was_made && s->reserve.free_bytes < RESERVE_OWN_BYTES;
 }
 
+/* A store's own reserve may be smaller than the floor (room.h). A failed flush keeps the journal from being freed, and so in time stops the
+ * writes that would free the disk. */
+static bool lacks_flush_room(const struct store *s)
+{
+    const struct reserve *r = &s->reserve;
+
+    return s->flush_err == ERR_NOSPACE && r->lent && !r->there && r->free_bytes < r->scarce_bytes;
+}
+
 void held_space_request(struct store *s)
 {
     struct space_request *r = &s->disk->members[s->member].request;
@@ -93,7 +102,8 @@ void held_space_request(struct store *s)
     s->held.is_requested = true;
     if (s->disk->count > 1 && !s->held.is_requesting) {
         s->held.is_requesting = true;
-        *r = (struct space_request){.sender = s->member, .needs_reserves = lacks_journal_room(s)};
+        *r = (struct space_request){.sender = s->member,
+                                    .needs_reserves = lacks_journal_room(s) || lacks_flush_room(s)};
         pass_on(s, r);
     }
 }

@@ -5,8 +5,8 @@
  * ENOUGH   The segment files lack only what is dirty in memory, and the reserve is at least that large (store_dirty_max). So after
  *          `kill -9` on a full disk the replay has room, unless very many logs need new files (room.h).
  * PRIORITY Metadata needs only the journal, and is accepted even while flushes fail. Offset commits are refused earlier: they may
- *          not use the last RESERVE_OWN_BYTES. The state of tiered storage may use most of those, because recording an upload
- *          is what frees the disk. User topics are refused until the file exists again.
+ *          not use the last RESERVE_OWN_BYTES. The state of tiered storage may use most of those, also while flushes fail, because
+ *          recording an upload is what frees the disk. User topics are refused until the file exists again.
  * REPLICAS Raft's internal entries and votes are treated like metadata. Followers may use the rest of the freed space for records
  *          that the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
  * WAIT     While held space can still be freed, appends wait for the file instead of being refused (held_space.c).
@@ -44,7 +44,8 @@ void reserve_init(struct store *s)
 {
     struct reserve *r = &s->reserve;
 
-    *r = (struct reserve){.share_bytes = UINT64_MAX, .free_bytes = UINT64_MAX};
+    *r = (struct reserve){
+        .share_bytes = UINT64_MAX, .free_bytes = UINT64_MAX, .scarce_bytes = RESERVE_OWN_BYTES};
     (void)snprintf(r->path, sizeof(r->path), "%.900s/%s%d", s->data_dir, prefix, s->config.core);
 }
 
@@ -168,6 +169,8 @@ static void reserve_done(struct store *s, struct store_job *j)
 
     s->reserve.busy = false;
     s->reserve.free_bytes = s->held.free_bytes = x->space.free_bytes;
+    s->reserve.scarce_bytes =
+        room_floor_bytes(x->cores, x->space.total_bytes) + RESERVE_OWN_BYTES / 2;
     if (x->remove) {
         removed(s);
     } else {
@@ -237,10 +240,10 @@ void reserve_run(struct store *s)
 }
 
 /* True if the remaining journal space is only for metadata: the journal is more than half full, and no file can be recycled because
- * deferred logs still need the old journals. */
+ * a flush has failed or deferred logs still need the old journals. */
 static bool is_journal_scarce(const struct store *s)
 {
-    return s->deferred.keeps_journals &&
+    return (s->deferred.keeps_journals || s->flush_err != OK) &&
            s->journal.view.used_bytes > s->journal.shared->files.bytes_max / 2;
 }
 
@@ -257,7 +260,7 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
     if (role == PLOG_METADATA || held_space_is_reclaiming(s)) {
         return OK;
     }
-    if (s->flush_err != OK) {
+    if (s->flush_err != OK && (role != PLOG_REMOTE_STATE || !r->lent)) {
         return s->flush_err;
     }
     if (role == PLOG_OFFSETS || role == PLOG_REMOTE_STATE) {
@@ -280,10 +283,10 @@ bool plog_borrow_reserve(struct plog *l, size_t bytes)
         return false; /* free_bytes is from before the disk was full */
     }
     if (store_refusal(s) != OK || is_journal_scarce(s) ||
-        r->free_bytes < RESERVE_OWN_BYTES + cost + s->chunks->dirty_bytes) {
+        r->free_bytes < r->scarce_bytes + cost + s->chunks->dirty_bytes) {
         held_space_release_journal(s);
         return false;
     }
-    r->free_bytes -= MIN(cost * s->disk->count, r->free_bytes - RESERVE_OWN_BYTES);
+    r->free_bytes -= MIN(cost * s->disk->count, r->free_bytes - r->scarce_bytes);
     return true;
 }

@@ -28,7 +28,9 @@ struct reserve {
     char path[ENV_PATH_BYTES];
     uint64_t share_bytes; /* the most this core may reserve; UINT64_MAX: not known yet */
     uint64_t free_bytes;  /* free disk space at the last measurement */
-    uint64_t due_us;      /* next attempt to create the file */
+    uint64_t
+        scarce_bytes; /* with less free space, flushes may soon fail to create files (room.h) */
+    uint64_t due_us;  /* next attempt to create the file */
     bool there;
     bool was_made;     /* at least once since startup */
     bool lent;         /* the disk was full, and there is no room for the file yet */

@@ -21,6 +21,14 @@ enum {
     NEARLY_FULL_FILES = 256,
 };
 
+uint64_t room_floor_bytes(uint32_t cores, uint64_t total_bytes)
+{
+    const uint64_t bytes =
+        MIN((uint64_t)(cores + 1) * JOURNAL_SMALL_FILE_BYTES, total_bytes / FLOOR_PART_MAX);
+
+    return MAX(bytes, (uint64_t)FLOOR_BYTES_MIN);
+}
+
 enum err room_check(struct env *env, const char *data_dir, uint32_t cores, struct room need)
 {
     struct env_disk_space space;
@@ -29,10 +37,7 @@ enum err room_check(struct env *env, const char *data_dir, uint32_t cores, struc
         return OK;
     }
     if (cores > 0) {
-        uint64_t bytes = MIN((uint64_t)(cores + 1) * JOURNAL_SMALL_FILE_BYTES,
-                             space.total_bytes / FLOOR_PART_MAX);
-
-        need.bytes += MAX(bytes, (uint64_t)FLOOR_BYTES_MIN);
+        need.bytes += room_floor_bytes(cores, space.total_bytes);
         need.files += FLOOR_FILES + (uint64_t)cores * FLOOR_FILES_PER_CORE;
     }
     if (space.free_bytes < need.bytes) {

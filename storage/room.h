@@ -16,6 +16,8 @@ struct room {
     uint64_t bytes, files;
 };
 
+/* The floor of a file system of this size. Does not block. */
+uint64_t room_floor_bytes(uint32_t cores, uint64_t total_bytes);
 /* Returns ERR_NOSPACE if using `need` would leave less free than the floor (see above) for this many cores. With 0 cores there is no floor.
  * Returns OK if the disk cannot be measured, and a later write then reports any lack of space. */
 enum err room_check(struct env *env, const char *data_dir, uint32_t cores, struct room need);

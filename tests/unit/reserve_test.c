@@ -132,6 +132,50 @@ TEST(the_last_of_the_reserve_is_for_metadata)
     work_end(h, sim);
 }
 
+/* The log starts new segments, which the floor refuses. Only a second core has a reserve left that can get the disk above the floor. */
+TEST(the_state_of_tiered_storage_is_written_below_the_floor)
+{
+    for (int cores = 1; cores <= 2; cores++) {
+        struct sim *sim;
+        struct storage_host *h = host_new(&sim, 1, cores);
+        struct plog *state = h->logs[RECORDS].log;
+
+        fill(h);
+        pass_seconds(h, 5);
+        work_leave_free(h, room_floor_bytes((uint32_t)cores, WORK_DISK_BYTES) - 150000);
+        pass_seconds(h, 2);
+        CHECK(cores == 1 || work_has_file(h, "reserve-"));
+        state->role = PLOG_REMOTE_STATE;
+        for (int i = 0; state->store->flush_err == OK && i < TRIES_MAX; i++) {
+            takes(h, RECORDS);
+        }
+        CHECK_ERR(state->store->flush_err, ERR_NOSPACE);
+        takes(h, RECORDS);
+        store_flush_failed(state->store, ERR_NOSPACE, "segment file"); /* the retry fails too */
+        pass_seconds(h, 1);
+        CHECK(!work_has_file(h, "reserve-"));
+        storage_check(h);
+        work_leave_free(h, UINT64_MAX);
+        work_end(h, sim);
+    }
+}
+
+TEST(replicas_borrow_nothing_near_the_floor)
+{
+    struct sim *sim;
+    struct storage_host *h = host_new(&sim, 1, 2);
+    const uint64_t floor_bytes = room_floor_bytes(2, WORK_DISK_BYTES);
+
+    fill(h);
+    pass_seconds(h, 5);
+    for (int is_near = 0; is_near < 2; is_near++) {
+        work_leave_free(h, floor_bytes + RESERVE_OWN_BYTES / 2 + (is_near ? 0 : 100000));
+        pass_seconds(h, 2);
+        CHECK(plog_borrow_reserve(h->logs[RECORDS].log, 100) == !is_near);
+    }
+    work_end(h, sim);
+}
+
 TEST(nothing_is_kept_back_after_a_clean_stop)
 {
     struct sim *sim;
