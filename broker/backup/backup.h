@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/core/core.h"
+#include "broker/core/request.h"
 #include "broker/image/backup_state.h"
 #include "schema/describe_backup.h"
 
@@ -12,6 +13,9 @@
 int32_t backup_writer_id(const struct image *image);
 /* Returns why this node must not write to the backup now, or NULL. Any core. */
 const char *backup_refusal(const struct core *c);
+/* True for an AlterBackup request that erases or expires checkpoints, on a broker that may belong to a copy. A separate controller
+ * cannot know that, so the broker must not forward the request. Any core. */
+bool backup_request_endangers_original(const struct request *rq);
 /* The size of a pack on this node. */
 size_t backup_pack_bytes(const struct core *c);
 

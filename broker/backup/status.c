@@ -9,8 +9,31 @@
 #include "broker/image/remote_folders.h"
 #include "broker/tiering/shared_objects.h"
 #include "broker/tiering/store_access.h"
+#include "schema/alter_backup.h"
+#include "schema/apis.h"
 
 enum { LATE_INTERVALS = 10, LATE_MS_MIN = 10000 };
+
+static bool may_be_copy(const struct core *c, const struct backup_record *r)
+{
+    return r->state != BACKUP_OFF && !r->is_copy &&
+           (!object_store_exists(c->node) || !store_has_heartbeats(c) ||
+            store_may_be_of_original(c));
+}
+
+bool backup_request_endangers_original(const struct request *rq)
+{
+    if (rq->api_key != API_ALTER_BACKUP || !rq->core->node->is_broker || rq->image == NULL) {
+        return false;
+    }
+    const struct alter_backup_request *in = rq->in;
+    const struct backup_record r = image_backup(rq->image);
+    const bool shortens =
+        bytes_equal(in->action, BYTES("enable")) && in->keep_ms != 0 && in->keep_ms < r.keep_ms;
+
+    return may_be_copy(rq->core, &r) && (shortens || bytes_equal(in->action, BYTES("erase")) ||
+                                         bytes_equal(in->action, BYTES("purge")));
+}
 
 void backup_describe(const struct core *c, struct describe_backup_response *out)
 {
@@ -40,9 +63,7 @@ void backup_describe(const struct core *c, struct describe_backup_response *out)
     out->is_stuck = bytes_starts_with(out->failure, BYTES(BACKUP_JOB_FAILURE));
     out->has_key = backup_secret_key(c).len > 0;
     out->purged = r.purged;
-    out->may_be_copy =
-        r.state != BACKUP_OFF && !r.is_copy &&
-        (!object_store_exists(c->node) || !store_has_heartbeats(c) || store_may_be_of_original(c));
+    out->may_be_copy = may_be_copy(c, &r);
 }
 
 static void add_text(struct string_array *list, struct bytes text, struct arena *arena)

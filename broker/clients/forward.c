@@ -11,6 +11,7 @@
 #include "broker/clients/forward.h"
 
 #include "broker/controller/controller_call.h"
+#include "broker/core/node.h"
 #include "broker/image/image.h"
 #include "broker/security/access.h"
 #include "broker/security/entry.h"
@@ -35,7 +36,7 @@ static bool is_served_here(const struct request *rq)
 {
     const struct incremental_alter_configs_request *in = rq->in;
 
-    if (rq->api_key == API_INIT_PRODUCER_ID) {
+    if (rq->api_key == API_INIT_PRODUCER_ID || rq->core->node->refuses_locally(rq)) {
         return true;
     }
     /* Below feature level 1 the controller may be an older build that ignores the caller's identity. No ACL can exist at that

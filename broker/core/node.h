@@ -63,6 +63,7 @@ struct node_options {
 };
 
 struct client_view;
+struct request;
 
 struct node {
     struct env *env;
@@ -108,6 +109,8 @@ struct node {
     const struct peer_handler *peer_takers; /* broker/peers/peers.h */
     int peer_handler_count;
     const struct call_checks *call_checks; /* broker/calls/broker_call.h */
+    /* True if this node must serve a request for the controller itself, in order to refuse it. Any core. */
+    bool (*refuses_locally)(const struct request *rq);
     /* client_list_visit() of broker/clients/client_list.h */
     void (*visit_clients)(struct core *c,
                           void (*each)(void *context, const struct client_view *one),

@@ -18,6 +18,8 @@ static const char may_be_copy[] =
     "This cluster has no access to the store yet, and may be a copy. Try again in two minutes, and "
     "see 'weir cluster health' if it persists.";
 
+static const char cannot_erase[] = "Cannot erase anything: " BACKUP_NEEDS_STORE ".";
+
 struct backup_change {
     struct metadata_change change;
     struct request *rq;
@@ -40,10 +42,6 @@ static const char *enable(const struct core *c, int64_t keep_ms, struct backup_r
     }
     if (keep_ms != 0 && (keep_ms < KEEP_MS_MIN || keep_ms > BACKUP_KEEP_MS_MAX)) {
         return "The backup's retention must be between 1 second and 100 years.";
-    }
-    if (keep_ms != 0 && keep_ms < r->keep_ms && r->state != BACKUP_OFF && !r->is_copy &&
-        store_may_be_of_original(c)) {
-        return may_be_copy;
     }
     if (keep_ms != 0 || r->state == BACKUP_OFF) {
         r->keep_ms = keep_ms != 0 ? keep_ms : KEEP_MS;
@@ -105,12 +103,6 @@ static const char *alter(const struct backup_change *b, const struct image *imag
         b->out->number = ++r->verify;
         return NULL;
     }
-    if (!has_store(b->change.from)) { /* it cannot tell whether it is a copy */
-        return "Cannot erase anything: " BACKUP_NEEDS_STORE ".";
-    }
-    if (store_may_be_of_original(b->change.from)) {
-        return may_be_copy;
-    }
     if (image_running_restore(image) != NULL) {
         return "A restore is running, and may need what this would erase. Try again afterwards.";
     }
@@ -165,7 +157,10 @@ void handle_alter_backup(struct request *rq, const struct alter_backup_request *
 {
     struct backup_change *b = ARENA_NEW(rq->arena, struct backup_change);
 
-    if (b != NULL) {
+    if (backup_request_endangers_original(rq)) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        out->error_message = bytes_of(has_store(rq->core) ? may_be_copy : cannot_erase);
+    } else if (b != NULL) {
         *b = (struct backup_change){
             .change = {.decide = decide, .done = done}, .rq = rq, .in = in, .out = out};
         request_hold(rq);

@@ -38,7 +38,7 @@ bool claim_marks_apply(struct store_claim *claim)
     return is_marked;
 }
 
-/* The controller refuses such changes only if it is a broker, because only brokers read the heartbeat. */
+/* A copy refuses such changes, but it can inherit one that the original had not yet written to the store. */
 struct alter_remote_folders_request claim_marks_spare_backup(const struct store_claim *claim)
 {
     const struct backup_record r = image_backup(claim->store.task.core->image);

@@ -10,6 +10,7 @@ import tempfile
 import time
 
 import tls_cluster
+from ask import Client
 from cli import CHECK, DENIED, OK, PARTLY, REFUSED, USAGE, attempt, retry, rows, weir
 from cluster import Cluster
 from node import WAIT_S, WEIR, Node, Tests, free_port, until
@@ -141,6 +142,9 @@ def a_copy_with_a_separate_controller_erases_nothing():
             retry(copy.at, "backup", "disable")
             for command in (("enable", "--keep", "1s"), ("purge", "--all")):
                 assert "may be a copy" in weir(copy.at, "backup", *command, "--yes", expect=REFUSED)[1]
+            with Client(copy.at) as client:  # a program need not ask first, as the command does
+                for request in {"action": "enable", "keep_ms": 1000}, {"action": "erase"}, {"action": "purge"}:
+                    assert "may be a copy" in client.call("alter_backup", 0, **request)["error_message"]
             retry(copy.at, "remote", "reclaim", "--all", "--force")
             retry(copy.at, "backup", "enable")
             await_checkpoint(copy.at)
