@@ -85,6 +85,12 @@ struct env_disk_space {
     uint64_t device;     /* equal for paths on the same file system; 0: unknown */
 };
 
+/* Tells a file from all others, until its file system is unmounted. */
+struct env_file_id {
+    uint32_t major, minor; /* of the device */
+    uint64_t inode;        /* 0: unknown */
+};
+
 /* One end of a connection: "127.0.0.1", "::1". */
 struct env_address {
     char host[ENV_ADDRESS_BYTES];
@@ -132,6 +138,7 @@ struct env_vtable {
     enum err (*space)(struct env *, const char *path, struct env_disk_space *out);
     bool (*is_copy)(struct env *, const char *path);
     uint64_t (*modified_ns)(struct env *, const char *path);
+    struct env_file_id (*file_id)(struct env *, const char *path);
 
     /* a file from a step: never blocks */
     enum err (*read_cached)(struct env *, int file, void *to, size_t len, uint64_t position,
@@ -305,6 +312,11 @@ static inline bool env_is_copy(struct env *e, const char *path)
 static inline uint64_t env_modified_ns(struct env *e, const char *path)
 {
     return e->v->modified_ns(e, path);
+}
+/* B. All zeros if the file is missing or unreadable. */
+static inline struct env_file_id env_file_id(struct env *e, const char *path)
+{
+    return e->v->file_id(e, path);
 }
 /* Reads what is in the page cache: ERR_AGAIN when the disk would be touched (then use a job). */
 static inline enum err env_read_cached(struct env *e, int file, void *to, size_t len,

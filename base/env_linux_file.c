@@ -20,6 +20,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -403,6 +404,15 @@ static uint64_t path_modified_ns(struct env *e, const char *path)
                : (uint64_t)s.st_mtim.tv_sec * NS_IN_SECOND + (uint64_t)s.st_mtim.tv_nsec;
 }
 
+static struct env_file_id path_file_id(struct env *e, const char *path)
+{
+    struct stat s;
+
+    (void)e;
+    return stat(path, &s) != 0 ? (struct env_file_id){0}
+                               : (struct env_file_id){major(s.st_dev), minor(s.st_dev), s.st_ino};
+}
+
 /* No crumb for ERR_AGAIN: it is an ordinary answer on a hot path. */
 static enum err file_read_cached(struct env *e, int file, void *to, size_t len, uint64_t position,
                                  size_t *got)
@@ -471,6 +481,7 @@ void env_linux_file_calls(struct env_vtable *v)
     v->space = path_space;
     v->is_copy = path_is_copy;
     v->modified_ns = path_modified_ns;
+    v->file_id = path_file_id;
     v->read_cached = file_read_cached;
     v->is_cached = file_is_cached;
 }

@@ -134,6 +134,7 @@ static enum err read_object(struct attempt *a)
     TRY(env_open(a->env, a->path, ENV_OPEN_READ, &file));
     enum err e = env_read(a->env, file, get->to, get->len, get->position, &get->got);
     (void)env_close(a->env, file);
+    get->is_copy = get->position == 0 && env_is_copy(a->env, a->path);
     return e;
 }
 

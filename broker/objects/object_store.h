@@ -55,6 +55,8 @@ struct object_get {
     size_t len;
     void *to;   /* undefined after a failure */
     size_t got; /* result: less than `len` only if the object ends there; 0 at or after its end */
+    bool
+        is_copy; /* result, from position 0: the object was copied from another store; only a directory can tell */
 };
 
 /* Deletes 1 to OBJECT_DELETE_KEYS_MAX objects; `key` is not used. A missing object is not an error. After a failure, any of them

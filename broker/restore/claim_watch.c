@@ -68,15 +68,6 @@ static bool lists_earlier_run(const struct cluster_heartbeat *h, const struct pe
     return false;
 }
 
-bool claim_is_stranger(const struct store_claim *claim)
-{
-    const struct core *c = claim->store.task.core;
-
-    return directory_location(c) >= LOCATION_MOVED || directory_location(c) == LOCATION_OLD_COPY ||
-           (directory_location(c) == LOCATION_NEW && claim->read.processes.len <= 0) ||
-           (claim->read.processes.len > 0 && !lists_earlier_run(&claim->read, c->node->history));
-}
-
 /* Returns true if the cluster went on writing heartbeats after this directory's last one, as it does after a volume snapshot. */
 static bool has_missed_heartbeats(const struct store_claim *claim)
 {
@@ -85,6 +76,24 @@ static bool has_missed_heartbeats(const struct store_claim *claim)
 
     return claim->read.written_ms > tolerated_ms &&
            claim->read.written_ms - tolerated_ms > directory_heartbeat_ms(claim->store.task.core);
+}
+
+static bool is_outdated_upgrade(const struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+
+    return directory_location(c) == LOCATION_UNKNOWN && directory_heartbeat_ms(c) != 0 &&
+           has_missed_heartbeats(claim);
+}
+
+bool claim_is_stranger(const struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+
+    return directory_location(c) >= LOCATION_MOVED || directory_location(c) == LOCATION_OLD_COPY ||
+           is_outdated_upgrade(claim) ||
+           (directory_location(c) == LOCATION_NEW && claim->read.processes.len <= 0) ||
+           (claim->read.processes.len > 0 && !lists_earlier_run(&claim->read, c->node->history));
 }
 
 enum claim_evidence claim_own_evidence(const struct store_claim *claim)
@@ -96,9 +105,13 @@ enum claim_evidence claim_own_evidence(const struct store_claim *claim)
     case LOCATION_SAME:
         return is_listed || !has_ids ? EVIDENCE_ORIGINAL : EVIDENCE_HAD_ACCESS;
     case LOCATION_UNKNOWN: /* without ids, an upgraded node cannot show more */
+        if (is_outdated_upgrade(claim)) {
+            return EVIDENCE_NONE;
+        }
         return is_listed ? EVIDENCE_ORIGINAL : has_ids ? EVIDENCE_NONE : EVIDENCE_HAD_ACCESS;
-    case LOCATION_OLD_COPY: /* another broker may know that it has moved */
-        return EVIDENCE_HAD_ACCESS;
+    case LOCATION_OLD_COPY:
+        return claim->is_store_copied ? EVIDENCE_HAD_ACCESS : EVIDENCE_NONE;
+    case LOCATION_OTHER_VOLUME:
     case LOCATION_NEW: /* being listed proves nothing, because a copy knows the same runs */
         return EVIDENCE_NONE;
     case LOCATION_MOVED:

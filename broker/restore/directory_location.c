@@ -1,5 +1,5 @@
-/* broker/restore/directory_location.c: the file has one line: the location's CRC-32C in hexadecimal, the heartbeat's timestamp, and
- * the state if the checksum does not tell it. In a directory from an older release, the checksum is that of the first startup after the upgrade.
+/* broker/restore/directory_location.c: the file's first line has the location's CRC-32C in hexadecimal, the heartbeat's timestamp, and
+ * the state if the checksum does not tell it. The second has the directory's identity. In a directory from an older release, the checksum is that of the first startup after the upgrade.
  *
  * The first startup removes the signs of a copy (broker/cluster/copy_detection.h), so the file keeps that finding.
  */
@@ -16,15 +16,18 @@
 #include "broker/image/internal_topics.h"
 #include "broker/objects/object_store.h"
 #include "broker/peers/peer_history.h"
+#include "broker/restore/directory_identity.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
-enum { DECIMAL = 10, HEXADECIMAL = 16, TEXT_BYTES = 48 };
+enum { DECIMAL = 10, HEXADECIMAL = 16, TEXT_BYTES = 64, NS_IN_MS = 1000 * 1000 };
 
 struct directory_location {
     struct core *core;
     uint32_t here, saved; /* checksums of the two locations */
+    struct directory_identity identity, saved_identity;
     int64_t heartbeat_ms;
     enum location_state state;
     struct env_lane *lane; /* NULL until needed */
@@ -63,8 +66,10 @@ static void prepare_text(struct directory_location *l)
 {
     const char *suffix = suffixes[l->state];
 
-    (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 " %" PRId64 "%s\n", l->saved,
-                   l->heartbeat_ms, suffix == NULL ? "" : suffix);
+    (void)snprintf(l->text, sizeof(l->text),
+                   "%08" PRIx32 " %" PRId64 "%s\n%08" PRIx32 " %08" PRIx32 "\n", l->saved,
+                   l->heartbeat_ms, suffix == NULL ? "" : suffix, l->saved_identity.mount,
+                   l->saved_identity.serial);
     l->is_dirty = false;
 }
 
@@ -110,6 +115,10 @@ static void note(struct directory_location *l, enum location_finding finding)
     } else if (finding == LOCATION_IS_COPY && has_moved) {
         l->state = LOCATION_MOVED_COPY;
     }
+    if (l->saved == l->here || directory_identity_matches(l->identity, l->saved_identity)) {
+        l->is_dirty |= memcmp(&l->saved_identity, &l->identity, sizeof(l->identity)) != 0;
+        l->saved_identity = l->identity;
+    }
     l->is_dirty |= l->state != old;
     l->core->node->has_unconfirmed_location = l->state != LOCATION_SAME;
 }
@@ -128,6 +137,22 @@ static void parse(struct directory_location *l, const char *text)
             l->state = (enum location_state)i;
         }
     }
+    rest += strcspn(rest, "\n");
+    l->saved_identity.mount = (uint32_t)strtoul(rest, &rest, HEXADECIMAL);
+    l->saved_identity.serial = (uint32_t)strtoul(rest, &rest, HEXADECIMAL);
+}
+
+/* An older release saved no heartbeat. Returns the latest time at which it can have run here, or 0 if that is unknown. */
+static int64_t last_run_ms(const struct node *n)
+{
+    char path[ENV_PATH_BYTES];
+    const uint64_t ns = env_modified_ns(n->env, small_file_path(n->data_dir, "clock", path));
+    int64_t accepted_ms;
+
+    if (clock_file_read(n->env, n->data_dir, &accepted_ms) != OK || accepted_ms <= 0) {
+        return 0;
+    }
+    return MAX(accepted_ms, (int64_t)(ns / NS_IN_MS)) + CLOCK_SAVE_MS;
 }
 
 static void note_copied_files(struct directory_location *l)
@@ -169,10 +194,12 @@ enum err directory_location_open(struct core *c)
     }
     l->core = c;
     l->here = present_location(c);
+    l->identity = directory_identity_read(c->env, n->data_dir);
     parse(l, text);
     if (e == ERR_NOT_FOUND) {
         l->state = is_new ? LOCATION_NEW : LOCATION_UNKNOWN;
         l->saved = is_new ? 0 : l->here;
+        l->heartbeat_ms = is_new ? 0 : last_run_ms(n);
         l->is_dirty = true;
     }
     note(l, LOCATION_UNDECIDED);
@@ -191,7 +218,12 @@ enum err directory_location_open(struct core *c)
 
 enum location_state directory_location(const struct core *c)
 {
-    return c->location->state;
+    const struct directory_location *l = c->location;
+    const bool may_be_snapshot = (l->state == LOCATION_MOVED || l->state == LOCATION_UNKNOWN) &&
+                                 l->saved != l->here &&
+                                 !directory_identity_matches(l->identity, l->saved_identity);
+
+    return may_be_snapshot ? LOCATION_OTHER_VOLUME : l->state;
 }
 
 int64_t directory_heartbeat_ms(const struct core *c)

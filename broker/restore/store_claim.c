@@ -144,8 +144,8 @@ static bool pause_as_moved_copy(struct store_claim *claim)
         return false;
     }
     if (store_access(claim->store.task.core) != STORE_MOVED_COPY) {
-        log_error("this cluster is a copy in a new location; uploads and retention are paused",
-                  "advice=\"%s\"", store_access_failure(STORE_MOVED_COPY));
+        log_error("this cluster may be a copy; uploads and retention are paused", "advice=\"%s\"",
+                  store_access_failure(STORE_MOVED_COPY));
     }
     claim_set_access(claim, STORE_MOVED_COPY);
     return true;
@@ -227,6 +227,7 @@ static void heartbeat_read(struct task *t)
         claim->watch.hash = 0;
     }
     claim->exists = t->err == OK;
+    claim->is_store_copied = claim->exists && claim->store.is_copy;
     claim->is_readable =
         claim->exists && cluster_file_read(claim->store.content, t->arena,
                                            &cluster_heartbeat_message, &claim->read) == OK;

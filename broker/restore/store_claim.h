@@ -8,7 +8,8 @@
  *           changing, this cluster is a copy, and its folders become read-only until an operator reclaims them.
  * MOVED     A copy that has started in another location (directory_location.h) takes nothing over, because its original may only be
  *           stopped or cut off from the store. It waits for a reclaim, unless another of its brokers has access or is in its place.
- *           New directories, and moved ones that have missed heartbeats, wait too: they may come from a copy or a snapshot.
+ *           So do directories that may come from a copy or a snapshot: new ones, copies from an older release, and moved ones that
+ *           are on another volume or have missed heartbeats.
  *           The same applies if there is no heartbeat, because the original may never have reached the store.
  * CONFIRM   A reclaim, or the removal of a copy's mark, confirms the location of the nodes that are running then. It confirms no later copy.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
@@ -48,8 +49,8 @@ enum claim_step {
 /* What a broker's directory says about a foreign heartbeat. The highest value among the brokers decides. Brokers exchange these numbers. */
 enum claim_evidence {
     EVIDENCE_PENDING,    /* the heartbeat has not been read */
-    EVIDENCE_NONE,       /* the directory is new or outdated */
-    EVIDENCE_HAD_ACCESS, /* it may be a backup, or have moved */
+    EVIDENCE_NONE,       /* the directory is new or outdated, or may be a snapshot */
+    EVIDENCE_HAD_ACCESS, /* it is a backup in its place, or the same directory has moved */
     EVIDENCE_COPY,       /* it is a copy in another location */
     EVIDENCE_ORIGINAL,   /* it is in its place, and the heartbeat lists one of its runs */
 };
@@ -69,6 +70,8 @@ struct store_claim {
     task_step *done;
     bool has_registered; /* as of the previous image, so that later changes are not replayed ones */
     bool is_readable;
+    bool
+        is_store_copied; /* the heartbeat was copied from another store, so no original writes here */
     struct cluster_heartbeat read;
     bool
         holds; /* this process has written a heartbeat or was listed in one, and has not been outranked */

@@ -77,8 +77,10 @@ const char *store_access_failure(enum store_access access)
             "broker's log with 'weir config set', after which you may lower them again, or run "
             "'weir remote reclaim --all'" RECLAIM_LEVEL,
         [STORE_MOVED_COPY] =
-            "this cluster has started from a copy in a new location, or on new disks, so it only "
-            "reads; if the original is gone, run 'weir remote reclaim --all', or stop all nodes "
+            "this cluster may be a copy, because it has started in a new location or on other "
+            "disks, so it only "
+            "reads; if it is the original, or that is gone, run 'weir remote reclaim --all', or "
+            "stop all nodes "
             "and run 'weir "
             "cluster restore' on each",
     };

@@ -115,6 +115,7 @@ static bool take_result(struct store_task *s, struct object_request *r)
     }
     if (r->verb == OBJECT_GET) {
         s->content = (struct bytes){r->get.to, r->get.got};
+        s->is_copy = r->get.is_copy;
     } else if (r->verb == OBJECT_LIST) {
         for (uint32_t i = 0; i < r->list.entry_count; i++) {
             s->visit(&s->task, &r->list.entries[i]);

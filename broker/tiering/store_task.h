@@ -15,6 +15,7 @@ typedef void store_visit(struct task *t, const struct object_entry *entry);
 struct store_task {
     struct task task;
     struct bytes content; /* the result of store_task_get(); valid until the next download */
+    bool is_copy;         /* with it, as in struct object_get */
     struct object_entry *entries; /* the result of store_task_list(); in the arena */
     uint32_t entry_count;
     bool has_key; /* the result of store_task_find_key() */

@@ -219,6 +219,45 @@ def a_copy_leaves_the_store_to_its_stopped_original():
             assert consume(copy.at, "other") == ["a", "b", "c"]
 
 
+def a_moved_directory_goes_on_and_a_snapshot_waits():
+    """Hard links in a new directory keep all file times, as a volume snapshot does."""
+    with directory() as (store, settings), Node(*settings) as original:
+        weir(original.at, "topic", "create", "orders", *TIERED)
+        archive(original.at, "orders", "a")
+        original.stop()
+        moved, snapshot = Node(*settings), Node(*settings)
+        os.rename(f"{original.data}/data", f"{moved.data}/data")
+        with moved:
+            archive(moved.at, "orders", "b")
+            moved.stop()
+            shutil.copytree(f"{moved.data}/data", f"{snapshot.data}/data", copy_function=os.link)
+        before = topic_keys(store)
+        with snapshot:
+            weir(snapshot.at, "topic", "alter", "orders", "-c", "retention.ms=1")
+            finding(snapshot.at, "remote", "new location")
+            assert topic_keys(store) == before
+            weir(snapshot.at, "topic", "alter", "orders", "-c", "retention.ms=-1")
+            weir(snapshot.at, "remote", "reclaim", "--all")
+            archive(snapshot.at, "orders", "c")
+            assert consume(snapshot.at, "orders") == ["a", "b", "c"]
+
+
+def a_copy_from_an_older_release_waits():
+    with directory() as (store, settings), Node(*settings) as original:
+        for topic in "orders", "other":
+            weir(original.at, "topic", "create", topic, *TIERED)
+            archive(original.at, topic, "a")
+        original.stop()
+        copy = Node(*settings)
+        shutil.copytree(f"{original.data}/data", f"{copy.data}/data")
+        os.remove(f"{copy.data}/data/location")
+        before = topic_keys(store)
+        with copy:
+            weir(copy.at, "topic", "delete", "orders", "--yes")
+            finding(copy.at, "remote", "new location")
+            assert topic_keys(store) == before
+
+
 def a_backup_gets_the_later_records_and_their_schemas():
     with directory() as (store, settings), Node(*settings) as node:
         weir(node.at, "topic", "create", "orders", *TIERED)
@@ -341,6 +380,8 @@ tests.test(a_fork_follows_the_log_start_of_its_original)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
 tests.test(a_copy_leaves_the_store_to_its_stopped_original)
+tests.test(a_moved_directory_goes_on_and_a_snapshot_waits)
+tests.test(a_copy_from_an_older_release_waits)
 tests.test(a_relative_path_does_not_hide_a_copy)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)
 tests.test(a_copy_of_three_nodes_deletes_nothing_at_level_4)

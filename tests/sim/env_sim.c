@@ -111,6 +111,7 @@ const struct env_vtable sim_vtable = {
     .space = sim_env_space,
     .is_copy = sim_env_is_copy,
     .modified_ns = sim_env_modified_ns,
+    .file_id = sim_env_file_id,
     .read_cached = sim_env_read_cached,
     .is_cached = sim_env_is_cached,
     .listen = sim_env_listen,

@@ -118,3 +118,13 @@ void sim_disk_keep_times(const struct sim_disk *from, struct sim_disk *to)
     sim_disk_touch(to);
     to->tree.modified_ns = from->tree.modified_ns;
 }
+
+void sim_disk_keep_inode(const struct sim_disk *from, struct sim_disk *to, const char *dir)
+{
+    struct sim_place old, copy;
+
+    ASSERT(sim_tree_find(&from->tree, dir, &old) && old.inode != NULL);
+    ASSERT(sim_tree_find(&to->tree, dir, &copy) && copy.inode != NULL);
+    copy.inode->number = old.inode->number;
+    to->tree.last_number = MAX(to->tree.last_number, old.inode->number);
+}

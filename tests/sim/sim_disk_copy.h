@@ -16,5 +16,7 @@ void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, s
 void sim_disk_touch(struct sim_disk *d);
 /* Makes the copies on `to` look like a volume snapshot of `from`. */
 void sim_disk_keep_times(const struct sim_disk *from, struct sim_disk *to);
+/* Makes the copy of a directory on `to` look like the same one, on a disk that was moved. */
+void sim_disk_keep_inode(const struct sim_disk *from, struct sim_disk *to, const char *dir);
 /* Makes a copied file look like an original. */
 void sim_disk_touch_one(struct sim_disk *d, const char *path);

@@ -129,6 +129,7 @@ static struct sim_inode *inode_new(struct sim_tree *t, const char *path, bool is
     struct sim_inode *i = sim_alloc(sizeof(*i));
 
     i->is_dir = is_dir;
+    i->number = ++t->last_number;
     i->path = sim_copy_text(path);
     list_add_last(&t->inodes, &i->link);
     return i;

@@ -28,6 +28,7 @@ struct sim_inode {
     struct list_link link;     /* in the tree's list of all, in order of creation */
     bool is_dir, locked, mark; /* mark: of one walk over the changes */
     bool is_copy;              /* made by sim_disk_copy() */
+    uint64_t number;           /* from 1, as env_file_id() reports it */
     uint32_t refs;             /* 0: freed */
     uint32_t names,
         opens;        /* how many entries (not the medium's) and handles: 0 both: takes no space */
@@ -44,6 +45,7 @@ struct sim_tree {
     struct sim_inode *root;
     struct sim_name_change *changes; /* oldest first */
     size_t change_count, change_cap;
+    uint64_t last_number; /* of an inode */
     uint64_t block_count; /* of files that take space */
     uint64_t modified_ns; /* of all files; 0 until sim_disk_touch() */
 };

@@ -60,6 +60,7 @@ static struct copy copy_of(struct stage *s)
                           CONFIG_FROM_SET) == OK);
     }
     sim_disk_copy(disk_of(s, 0), "/data0", sim_node_disk(c.machine), "/data0");
+    sim_disk_keep_inode(disk_of(s, 0), sim_node_disk(c.machine), "/data0");
     return c;
 }
 
@@ -178,7 +179,7 @@ SCENARIO(tiering_original_comes_before_a_snapshot_after_an_outage, SIM_FEW_SEEDS
     end(s);
 }
 
-/* The copy is a volume snapshot with the same metadata, which nothing tells from a moved original. */
+/* The copy is a snapshot on a disk that looks like the original, so nothing tells it from a moved directory. */
 SCENARIO(tiering_copy_gives_way_when_its_original_reaches_the_store_again, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 1);

@@ -170,6 +170,45 @@ SCENARIO(tiering_copy_from_a_rolling_upgrade_waits_for_the_operator, SIM_FEW_SEE
     end(s);
 }
 
+/* No directory has been opened by this release, so none knows its location. The original runs on for longer than an older release
+ * takes to save its clock. */
+SCENARIO(tiering_copy_from_an_older_release_waits_for_the_operator, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 3 : 1);
+    const bool is_snapshot = run->seed / 2 % 2 == 0;
+
+    archive(s, 1);
+    run_for(s, 5 * SECOND_US);
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_copy(disk_of(s, i), "/data0", disk_of(s, i), "/backup");
+        sim_disk_remove(disk_of(s, i), "/backup/location");
+    }
+    run_for(s, is_snapshot ? (uint64_t)CLOCK_SAVE_MS * MS_US + 2 * LONG_WATCH_US : 0);
+    all_off(s);
+    promises_free(s->cluster.promises);
+    s->cluster.promises = promises_new();
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
+        if (is_snapshot) {
+            sim_disk_touch_one(disk_of(s, i), "/data0/clock");
+        }
+    }
+    run_for(s, SECOND_US); /* the original's last requests arrive */
+    const uint64_t changes = change_count(s);
+
+    for (int round = 0; round < 2; round++) { /* a restart removes the signs of a copy */
+        all_on(s);
+        run_for(s, 3 * LONG_WATCH_US);
+        SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
+        all_off(s);
+    }
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
+    confirm(s, draw_option(run, "confirms_offline", 50));
+    archive(s, 1);
+    end(s);
+}
+
 static void start_without_store(struct cluster_stage *s, int broker)
 {
     if (s->brokers[broker].starts == 0) {

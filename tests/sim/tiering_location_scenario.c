@@ -1,7 +1,7 @@
 /* tests/sim/tiering_location_scenario.c: the nodes of a cluster with a tiered topic start on machines with other host names.
  *
  * PROMISES  A copy in a new location changes nothing in the bucket until the operator confirms it, even if the original has stopped.
- *           Neither a new host name alone nor one moved node pauses the uploads.
+ *           Neither a new host name on the same volume nor one moved node pauses the uploads.
  */
 #include "tests/sim/tiering_location_stage.h"
 
@@ -131,6 +131,46 @@ SCENARIO(tiering_new_host_names_alone_pause_nothing, SIM_FEW_SEEDS)
     end(s);
 }
 
+static void put_kernel_file(struct stage *s, const char *path, const char *text)
+{
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_put(disk_of(s, i), path, bytes_of(text));
+    }
+}
+
+static void recreate_containers(struct stage *s, const char *name, const char *boot_id)
+{
+    all_off(s);
+    for (int i = 0; i < s->cluster.count; i++) {
+        set_host_name(s, i, name);
+    }
+    put_kernel_file(s, "/proc/sys/kernel/random/boot_id", boot_id);
+    all_on(s);
+}
+
+/* After a reboot, only a serial number or the host name shows that the volume is the same. */
+SCENARIO(tiering_recreated_containers_pause_only_on_a_volume_that_is_not_recognized, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
+    const bool has_serial = run->seed / 2 % 2 == 0;
+
+    put_kernel_file(s, "/sys/dev/block/0:0/serial", has_serial ? "disk-1\n" : "");
+    all_off(s);
+    put_kernel_file(s, "/proc/sys/kernel/random/boot_id", "1\n");
+    all_on(s);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    recreate_containers(s, "first\n", "1\n");
+    WAIT(s, all_have(s, STORE_GRANTED));
+    run_for(s, 5 * SECOND_US);
+    recreate_containers(s, "second\n", "2\n");
+    WAIT(s, all_have(s, has_serial ? STORE_GRANTED : STORE_MOVED_COPY) && status(s).is_loaded);
+    if (!has_serial) {
+        confirm(s, false);
+    }
+    archive(s, 1);
+    end(s);
+}
+
 /* One of the moved nodes writes the heartbeat, and may lead again before another node has listed its new process. */
 SCENARIO(tiering_nodes_that_move_one_at_a_time_pause_nothing, SIM_FEW_SEEDS)
 {
@@ -205,7 +245,7 @@ SCENARIO(tiering_empty_node_is_recorded_as_new_at_its_first_startup, SIM_FEW_SEE
     power_off(s, 0);
     buf_init(&text, LOCATION_BYTES_MAX);
     SCENARIO_CHECK(sim_disk_peek(disk_of(s, 0), "/data1/location", &text) == OK &&
-                       bytes_ends_with(buf_view(&text), BYTES(" new\n")),
+                       memmem(text.at, text.len, " new\n", strlen(" new\n")) != NULL,
                    "the directory is not recorded as new");
     buf_deinit(&text);
     set_down(s, false);

@@ -10,8 +10,15 @@
 
 enum { LONG_WATCH_US = 17 * SECOND_US }; /* with the heartbeats of begin_with_heartbeats() */
 
-/* An OLDER_SNAPSHOT lacks metadata changes of the original, and an IDLE_SNAPSHOT only its later heartbeats. */
-enum copy_method { KEEPS_TIMES, SETS_TIMES, OLDER_SNAPSHOT, IDLE_SNAPSHOT, COPY_METHOD_COUNT };
+/* An OLDER_SNAPSHOT lacks metadata changes of the original, an IDLE_SNAPSHOT only its later heartbeats, and a FINAL_SNAPSHOT nothing. */
+enum copy_method {
+    KEEPS_TIMES,
+    SETS_TIMES,
+    OLDER_SNAPSHOT,
+    IDLE_SNAPSHOT,
+    FINAL_SNAPSHOT,
+    COPY_METHOD_COUNT
+};
 
 static inline void set_host_name(struct stage *s, int broker, const char *name)
 {
@@ -90,7 +97,7 @@ static inline void copy_elsewhere(struct stage *s, enum copy_method method)
         }
         archive(s, 1);
     }
-    if (method >= OLDER_SNAPSHOT) {
+    if (method == OLDER_SNAPSHOT || method == IDLE_SNAPSHOT) {
         run_for(s, method == IDLE_SNAPSHOT ? 2 * LONG_WATCH_US : 5 * SECOND_US);
         all_off(s);
         promises_free(s->cluster.promises);

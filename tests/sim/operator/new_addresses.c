@@ -22,6 +22,7 @@ bool run_new_addresses(struct estate *e)
         sim_disk_copy(site_disk(old, i), SITE_DATA, site_disk(moved, i), SITE_DATA);
         if (!copies_files) {
             sim_disk_keep_times(site_disk(old, i), site_disk(moved, i));
+            sim_disk_keep_inode(site_disk(old, i), site_disk(moved, i), SITE_DATA);
         }
     }
     site_free(old);
