@@ -58,6 +58,18 @@ static uint32_t add_serial(struct env *env, char device[ENV_PATH_BYTES], uint32_
     return 0;
 }
 
+/* Continues `crc` with what tells this attachment of the device from others. The next device can get the same number, but not the same
+ * sequence number. Without one, as on Btrfs, ZFS and NFS, a snapshot can be told from its original only by its host and path. */
+static uint32_t add_mount(struct env *env, const char *device, const char *path, uint32_t crc)
+{
+    (void)add_file(env, "/proc/sys/kernel/random", "boot_id", &crc);
+    if (add_file(env, device, "diskseq", &crc) || add_file(env, device, "../diskseq", &crc)) {
+        return crc32c(crc, bytes_of(device));
+    }
+    (void)add_file(env, "/proc/sys/kernel", "hostname", &crc);
+    return crc32c(crc, bytes_of(path));
+}
+
 struct directory_identity directory_identity_read(struct env *env, const char *path)
 {
     const struct env_file_id file = env_file_id(env, path);
@@ -71,12 +83,8 @@ struct directory_identity directory_identity_read(struct env *env, const char *p
 
     (void)snprintf(text, sizeof(text), "/sys/dev/block/%" PRIu32 ":%" PRIu32, file.major,
                    file.minor);
-    uint32_t mount = crc32c(inode, bytes_of(text));
+    const uint32_t mount = add_mount(env, text, path, inode);
 
-    (void)add_file(env, "/proc/sys/kernel/random", "boot_id", &mount);
-    /* The next disk that is attached can get the same device number, but not the same sequence number. */
-    (void)(add_file(env, text, "diskseq", &mount) || add_file(env, text, "../diskseq", &mount));
-    (void)add_file(env, text, "dm/uuid", &mount);
     return (struct directory_identity){.mount = mount, .serial = add_serial(env, text, inode)};
 }
 

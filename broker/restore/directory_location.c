@@ -194,7 +194,7 @@ enum err directory_location_open(struct core *c)
     }
     l->core = c;
     l->here = present_location(c);
-    l->identity = directory_identity_read(c->env, n->data_dir);
+    l->identity = directory_identity_read(c->env, n->resolved_data_dir);
     parse(l, text);
     if (e == ERR_NOT_FOUND) {
         l->state = is_new ? LOCATION_NEW : LOCATION_UNKNOWN;

@@ -7,8 +7,9 @@
 #include "tests/sim/env_sim.h"
 #include "tests/sim/sim_disk_copy.h"
 
-#define DEVICE  "/sys/dev/block/0:0"
-#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+#define DEVICE    "/sys/dev/block/0:0"
+#define HOST_NAME "/proc/sys/kernel/hostname"
+#define BOOT_ID   "/proc/sys/kernel/random/boot_id"
 
 /* Writes a file of the kernel. Returns true if /data still matches its earlier identity. */
 static bool matches_after(struct sim_node *node, const char *path, const char *text)
@@ -29,8 +30,11 @@ TEST(a_directory_without_a_serial_number_is_known_while_it_is_attached)
     sim_disk_put(sim_node_disk(node), "/data/file", BYTES(""));
     CHECK(matches_after(node, DEVICE "/serial", "\n"));
     CHECK(!matches_after(node, BOOT_ID, "2\n"));
+    CHECK(!matches_after(node, HOST_NAME, "first\n")); /* a device number alone may be reused */
+    sim_disk_put(sim_node_disk(node), DEVICE "/diskseq", BYTES("8\n"));
+    CHECK(matches_after(node, HOST_NAME, "second\n"));
     CHECK(!matches_after(node, DEVICE "/diskseq", "9\n"));
-    CHECK(!matches_after(node, DEVICE "/dm/uuid", "LVM-snapshot\n"));
+    CHECK(!matches_after(node, BOOT_ID, "3\n"));
     sim_disk_copy(sim_node_disk(node), "/data", sim_node_disk(node), "/copy");
     CHECK(!directory_identity_matches(directory_identity_read(env, "/data"),
                                       directory_identity_read(env, "/copy")));
