@@ -91,6 +91,22 @@ void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim
     replace(from, from_dir, to, to_dir, true);
 }
 
+static struct sim_inode *existing(const struct sim_disk *d, const char *path)
+{
+    struct sim_place at;
+
+    ASSERT(sim_tree_find(&d->tree, path, &at) && at.inode != NULL);
+    return at.inode;
+}
+
+void sim_disk_copy_into(struct sim_disk *d, const char *from_dir, const char *to_dir)
+{
+    const uint64_t number = existing(d, to_dir)->number;
+
+    sim_disk_copy(d, from_dir, d, to_dir);
+    existing(d, to_dir)->number = number;
+}
+
 void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
                             const char *to_dir)
 {
@@ -121,10 +137,8 @@ void sim_disk_keep_times(const struct sim_disk *from, struct sim_disk *to)
 
 void sim_disk_keep_inode(const struct sim_disk *from, struct sim_disk *to, const char *dir)
 {
-    struct sim_place old, copy;
+    const uint64_t number = existing(from, dir)->number;
 
-    ASSERT(sim_tree_find(&from->tree, dir, &old) && old.inode != NULL);
-    ASSERT(sim_tree_find(&to->tree, dir, &copy) && copy.inode != NULL);
-    copy.inode->number = old.inode->number;
-    to->tree.last_number = MAX(to->tree.last_number, old.inode->number);
+    existing(to, dir)->number = number;
+    to->tree.last_number = MAX(to->tree.last_number, number);
 }

@@ -9,6 +9,8 @@ void sim_disk_remove(struct sim_disk *d, const char *path);
  * running node it is an atomic snapshot. */
 void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
                    const char *to_dir);
+/* Like sim_disk_copy() on one disk, but `to_dir` must exist, and keeps its inode number. */
+void sim_disk_copy_into(struct sim_disk *d, const char *from_dir, const char *to_dir);
 /* The exception: as after a real `cp`, a power loss can take the content of the files. */
 void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
                             const char *to_dir);

@@ -97,7 +97,7 @@ SCENARIO(tiering_copy_from_the_first_heartbeat_waits_for_the_operator, SIM_FEW_S
     promises_free(s->cluster.promises);
     s->cluster.promises = promises_new();
     for (int i = 0; i < s->cluster.count; i++) {
-        sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
+        unpack(s, i, "/data0", true);
         if (is_snapshot) {
             sim_disk_touch_one(disk_of(s, i), "/data0/clock");
         }
@@ -135,7 +135,12 @@ SCENARIO(tiering_copy_from_just_after_an_upgrade_waits_for_the_operator, SIM_FEW
         }
     }
     for (int i = 0; i < s->cluster.count; i++) {
-        if (is_copied) {
+        if (is_copied && draw_option(run, "snapshot", 50)) {
+            sim_disk_copy(disk_of(s, i), "/data0", disk_of(s, i), "/backup");
+            unpack(s, i, "/data0", false);
+            sim_disk_touch_one(disk_of(s, i), "/data0/clock");
+            set_host_name(s, i, "spare\n");
+        } else if (is_copied) {
             move_by_copying(s, i);
         } else {
             set_host_name(s, i, "container\n");
@@ -147,13 +152,18 @@ SCENARIO(tiering_copy_from_just_after_an_upgrade_waits_for_the_operator, SIM_FEW
     end(s);
 }
 
-/* One directory has not been opened by this release. It may have been put back in place, but the others know better. */
+/* One directory has not been opened by this release, or looks as if it had only moved. The others know better. */
 SCENARIO(tiering_copy_from_a_rolling_upgrade_waits_for_the_operator, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 3);
 
+    make_writer(s, (int)(run->seed % 3));
     copy_elsewhere(s, KEEPS_TIMES);
-    sim_disk_remove(disk_of(s, (int)(run->seed % 3)), "/data0/location");
+    if (draw_option(run, "one_has_no_signs", 50)) {
+        sim_disk_touch_one(disk_of(s, (int)(run->seed % 3)), "/data0/clock");
+    } else {
+        sim_disk_remove(disk_of(s, (int)(run->seed % 3)), "/data0/location");
+    }
     may_lose_heartbeat(s);
     const uint64_t changes = change_count(s);
 

@@ -7,6 +7,7 @@
 #include "tests/sim/tiering_backup_stage.h"
 
 #include "broker/tiering/store_access.h"
+#include "tests/sim/draws.h"
 
 enum { LONG_WATCH_US = 17 * SECOND_US }; /* with the heartbeats of begin_with_heartbeats() */
 
@@ -65,12 +66,22 @@ static inline void all_on(struct stage *s)
     }
 }
 
+/* Replaces the directory with /backup. If it stays the same directory, only the files and the heartbeat can show that it is a copy. */
+static inline void unpack(struct stage *s, int broker, const char *dir, bool may_be_same)
+{
+    if (may_be_same && draw_option(s->cluster.run, "same_directory", 50)) {
+        sim_disk_copy_into(disk_of(s, broker), "/backup", dir);
+    } else {
+        sim_disk_copy(disk_of(s, broker), "/backup", disk_of(s, broker), dir);
+    }
+}
+
 static inline void move_by_copying(struct stage *s, int broker)
 {
     const char *dir = s->cluster.brokers[broker].disks == 0 ? "/data0" : "/data1";
 
     sim_disk_copy(disk_of(s, broker), dir, disk_of(s, broker), "/backup");
-    sim_disk_copy(disk_of(s, broker), "/backup", disk_of(s, broker), dir);
+    unpack(s, broker, dir, true);
     set_host_name(s, broker, "new\n");
 }
 
@@ -104,7 +115,7 @@ static inline void copy_elsewhere(struct stage *s, enum copy_method method)
         s->cluster.promises = promises_new();
     }
     for (int i = 0; i < s->cluster.count; i++) {
-        sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
+        unpack(s, i, "/data0", method != FINAL_SNAPSHOT);
         if (method == SETS_TIMES) {
             sim_disk_touch(disk_of(s, i));
         } else if (method >= OLDER_SNAPSHOT) {
