@@ -219,7 +219,7 @@ def a_copy_leaves_the_store_to_its_stopped_original():
             assert consume(copy.at, "other") == ["a", "b", "c"]
 
 
-def a_moved_directory_goes_on_and_a_snapshot_waits():
+def a_moved_directory_uploads_and_a_snapshot_waits():
     """Hard links in a new directory keep all file times, as a volume snapshot does."""
     with directory() as (store, settings), Node(*settings) as original:
         weir(original.at, "topic", "create", "orders", *TIERED)
@@ -384,7 +384,7 @@ tests.test(a_fork_follows_the_log_start_of_its_original)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
 tests.test(a_copy_leaves_the_store_to_its_stopped_original)
-tests.test(a_moved_directory_goes_on_and_a_snapshot_waits)
+tests.test(a_moved_directory_uploads_and_a_snapshot_waits)
 tests.test(a_copy_from_an_older_release_waits)
 tests.test(a_relative_path_does_not_hide_a_copy)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)
