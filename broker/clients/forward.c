@@ -1,8 +1,8 @@
 /* broker/clients/forward.c: sends a client's request to the controller, and relays the response.
  *
  * WHY      Clients send admin requests to any node. Forwarding the raw bytes needs no second encoding of requests or responses.
- * LOCAL    Changes to this node's loggers are not forwarded. If the controller does not respond, the local handler runs and reports
- *          why nothing was changed.
+ * LOCAL    Changes to this node's loggers are not forwarded, nor is a request that this node must refuse (node.refuses_locally).
+ *          If the controller does not respond, the local handler runs and reports why nothing was changed.
  * WAIT     The response waits until this node's metadata includes the change, because the client's next request relies on it.
  *          After CATCH_UP_US it is sent anyway, since the change is committed.
  * ACCESS   The controller checks the client's access. It is at least as strict as this node would be.

@@ -70,8 +70,7 @@ struct store_claim {
     task_step *done;
     bool has_registered; /* as of the previous image, so that later changes are not replayed ones */
     bool is_readable;
-    bool
-        is_store_copied; /* the heartbeat was copied from another store, so no original writes here */
+    bool is_store_copied; /* the heartbeat is a copied file, so no original writes here */
     struct cluster_heartbeat read;
     bool
         holds; /* this process has written a heartbeat or was listed in one, and has not been outranked */
