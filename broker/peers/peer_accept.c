@@ -268,7 +268,8 @@ bool peer_inbound_tick(struct peer_inbound *g)
         peer_link_end(&g->link, "this node has the metadata to verify it now");
     } else if (silent == 0 && g->link.channel == PEER_BULK) {
         send_echo(g, 0);
-    } else if (silent == REMINDER_BEATS && g->link.has_rich_beats && !g->beating) {
+    } else if (silent == REMINDER_BEATS && g->link.has_rich_beats && g->has_echoed && !g->beating) {
+        /* Before its first heartbeat, the dialer would read this frame as a part of the hello. */
         send_echo(g, PEER_WANTS_BEAT);
     }
     return !is_idle;
