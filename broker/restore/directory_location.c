@@ -27,7 +27,7 @@ enum { DECIMAL = 10, HEXADECIMAL = 16, TEXT_BYTES = 64, NS_IN_MS = 1000 * 1000 }
 struct directory_location {
     struct core *core;
     uint32_t here, saved; /* checksums of the two locations */
-    struct directory_identity identity, saved_identity;
+    uint32_t identity, saved_identity;
     int64_t heartbeat_ms;
     enum location_state state;
     struct env_lane *lane; /* NULL until needed */
@@ -66,10 +66,8 @@ static void prepare_text(struct directory_location *l)
 {
     const char *suffix = suffixes[l->state];
 
-    (void)snprintf(l->text, sizeof(l->text),
-                   "%08" PRIx32 " %" PRId64 "%s\n%08" PRIx32 " %08" PRIx32 "\n", l->saved,
-                   l->heartbeat_ms, suffix == NULL ? "" : suffix, l->saved_identity.mount,
-                   l->saved_identity.serial);
+    (void)snprintf(l->text, sizeof(l->text), "%08" PRIx32 " %" PRId64 "%s\n%08" PRIx32 "\n",
+                   l->saved, l->heartbeat_ms, suffix == NULL ? "" : suffix, l->saved_identity);
     l->is_dirty = false;
 }
 
@@ -116,7 +114,7 @@ static void note(struct directory_location *l, enum location_finding finding)
         l->state = LOCATION_MOVED_COPY;
     }
     if (l->saved == l->here || directory_identity_matches(l->identity, l->saved_identity)) {
-        l->is_dirty |= memcmp(&l->saved_identity, &l->identity, sizeof(l->identity)) != 0;
+        l->is_dirty |= l->saved_identity != l->identity;
         l->saved_identity = l->identity;
     }
     l->is_dirty |= l->state != old;
@@ -138,8 +136,7 @@ static void parse(struct directory_location *l, const char *text)
         }
     }
     rest += strcspn(rest, "\n");
-    l->saved_identity.mount = (uint32_t)strtoul(rest, &rest, HEXADECIMAL);
-    l->saved_identity.serial = (uint32_t)strtoul(rest, &rest, HEXADECIMAL);
+    l->saved_identity = (uint32_t)strtoul(rest, NULL, HEXADECIMAL);
 }
 
 /* An older release saved no heartbeat. Returns the latest time at which it can have run here, or 0 if that is unknown. */

@@ -148,13 +148,12 @@ static void recreate_containers(struct stage *s, const char *name, const char *b
     all_on(s);
 }
 
-/* After a reboot, only a serial number or the host name shows that the volume is the same. */
+/* After a reboot, only the host name shows that the volume is the same. A snapshot's disk may have the same serial number. */
 SCENARIO(tiering_recreated_containers_pause_only_on_a_volume_that_is_not_recognized, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, run->seed % 2 ? 3 : 1);
-    const bool has_serial = run->seed / 2 % 2 == 0;
 
-    put_kernel_file(s, "/sys/dev/block/0:0/serial", has_serial ? "disk-1\n" : "");
+    put_kernel_file(s, "/sys/dev/block/0:0/serial", "drive-scsi0\n");
     all_off(s);
     put_kernel_file(s, "/proc/sys/kernel/random/boot_id", "1\n");
     all_on(s);
@@ -163,10 +162,8 @@ SCENARIO(tiering_recreated_containers_pause_only_on_a_volume_that_is_not_recogni
     WAIT(s, all_have(s, STORE_GRANTED));
     run_for(s, 5 * SECOND_US);
     recreate_containers(s, "second\n", "2\n");
-    WAIT(s, all_have(s, has_serial ? STORE_GRANTED : STORE_MOVED_COPY) && status(s).is_loaded);
-    if (!has_serial) {
-        confirm(s, false);
-    }
+    WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
+    confirm(s, false);
     archive(s, 1);
     end(s);
 }
