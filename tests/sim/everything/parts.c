@@ -17,7 +17,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
 extern const struct part applied_file_part;
 extern const struct part unused_queues_part, letters_part;
 extern const struct part standby_part, replay_part;
-extern const struct part checkpoints_part;
+extern const struct part checkpoints_part, snapshots_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -55,6 +55,7 @@ const struct part_row part_rows[] = {
     {.name = "tiering",        .percent = 30,  .part = &tiering_part, .excludes = "level_0,clock_jumps"},
     {.name = "restore",        .percent = 60,  .part = &restore_part, .needs = "tiering"},
     {.name = "backup",         .percent = 50,  .part = &backup_part, .needs = "tiering"},
+    {.name = "snapshots",      .percent = 25,  .part = &snapshots_part, .needs = "tiering"},
     {.name = "transactions",   .percent = 30,  .part = &transactions_part},
     {.name = "streams",        .percent = 25,  .part = &streams_part, .excludes = "level_0"},
     {.name = "queue",          .percent = 75,  .part = &queue_part, .excludes = "level_0,clock_jumps"},
