@@ -214,8 +214,9 @@ static void watched(struct task *t)
         return;
     }
     for (int32_t i = 0; i < all->count; i++) {
-        bool is_self =
-            bytes_equal(all->at[i].name, r->own_name) && store_access(t->core) == STORE_GRANTED;
+        /* After an earlier reclaim, the watch may read the new heartbeat before this node's own check does. */
+        bool is_self = bytes_equal(all->at[i].name, r->own_name) &&
+                       (store_access(t->core) == STORE_GRANTED || all->at[i].lists_this_node);
 
         if (all->at[i].is_running && !is_self) {
             respond(r, KAFKA_POLICY_VIOLATION,

@@ -47,7 +47,22 @@ SCENARIO(tiering_copy_in_a_new_location_waits_for_the_operator, SIM_FEW_SEEDS)
     end(s);
 }
 
-/* An empty node has no sign of a copy. Two of them form a quorum without the node that has one. */
+/* The broker that gets the second request may not have read the heartbeat that the first one has caused. */
+SCENARIO(tiering_reclaim_can_be_repeated_at_once, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+
+    make_writer(s, (int)(run->seed % 3));
+    copy_elsewhere(s, KEEPS_TIMES);
+    all_on(s);
+    WAIT(s, all_have(s, STORE_MOVED_COPY) && status(s).is_loaded);
+    for (int i = 0; i < 3; i++) {
+        confirm(s, false);
+    }
+    archive(s, 1);
+    end(s);
+}
+
 SCENARIO(tiering_copy_waits_for_the_store_once_it_is_reclaimed, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 3);
@@ -71,6 +86,7 @@ SCENARIO(tiering_copy_waits_for_the_store_once_it_is_reclaimed, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* An empty node has no sign of a copy. Two of them form a quorum without the node that has one. */
 SCENARIO(tiering_empty_node_of_a_copy_does_not_take_the_store, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 3);
