@@ -25,32 +25,22 @@ static bool add_file(struct env *env, const char *dir, const char *name, uint32_
     return true;
 }
 
-/* Continues `crc` with what tells this attachment of the device from others. The next device can get the same number, but not the same
- * sequence number. Without one, as on Btrfs, ZFS and NFS, a snapshot can be told from its original only by its host and path. */
-static uint32_t add_mount(struct env *env, const char *device, const char *path, uint32_t crc)
-{
-    (void)add_file(env, "/proc/sys/kernel/random", "boot_id", &crc);
-    if (add_file(env, device, "diskseq", &crc) || add_file(env, device, "../diskseq", &crc)) {
-        return crc32c(crc, bytes_of(device));
-    }
-    (void)add_file(env, "/proc/sys/kernel", "hostname", &crc);
-    return crc32c(crc, bytes_of(path));
-}
-
 uint32_t directory_identity_read(struct env *env, const char *path)
 {
     const struct env_file_id file = env_file_id(env, path);
     char text[ENV_PATH_BYTES];
 
-    if (file.inode == 0) {
-        return DIRECTORY_IDENTITY_UNKNOWN;
-    }
     (void)snprintf(text, sizeof(text), "%" PRIu64 "\n", file.inode);
-    const uint32_t inode = crc32c(0, bytes_of(text));
+    uint32_t crc = crc32c(0, bytes_of(text));
 
     (void)snprintf(text, sizeof(text), "/sys/dev/block/%" PRIu32 ":%" PRIu32, file.major,
                    file.minor);
-    return add_mount(env, text, path, inode);
+    /* The next device can get the same device number, but not the same sequence number. */
+    const bool is_known =
+        file.inode != 0 && add_file(env, "/proc/sys/kernel/random", "boot_id", &crc) &&
+        (add_file(env, text, "diskseq", &crc) || add_file(env, text, "../diskseq", &crc));
+
+    return is_known ? crc32c(crc, bytes_of(text)) : DIRECTORY_IDENTITY_UNKNOWN;
 }
 
 bool directory_identity_matches(uint32_t a, uint32_t b)

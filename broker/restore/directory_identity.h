@@ -9,8 +9,8 @@
 
 enum { DIRECTORY_IDENTITY_UNKNOWN = 0 };
 
-/* Returns a checksum of the directory's inode, the machine's boot id and the block device, or else the host name and path.
- * It is stored, so never change its inputs. `path` is absolute. Blocks. */
+/* Returns a checksum of the directory's inode, the machine's boot id and the block device. Returns DIRECTORY_IDENTITY_UNKNOWN
+ * if one of them is missing, as on Btrfs, ZFS and NFS. It is stored, so never change its inputs. `path` is absolute. Blocks. */
 uint32_t directory_identity_read(struct env *env, const char *path);
 /* False if the identities differ or are unknown. */
 bool directory_identity_matches(uint32_t a, uint32_t b);

@@ -227,14 +227,15 @@ def a_moved_directory_uploads_and_a_snapshot_waits():
         original.stop()
         device = os.stat(original.data).st_dev
         has_sequence = any(os.path.exists(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/{up}diskseq") for up in ("", "../"))
-        moved = Node(*settings) if has_sequence else Node(*settings, f"log.dirs={original.data}/data")  # then only the port is new
-        snapshot = Node(*settings)
-        place = moved.data if has_sequence else original.data
-        os.rename(f"{original.data}/data", f"{place}/data")
+        moved, snapshot = Node(*settings), Node(*settings)
+        os.rename(f"{original.data}/data", f"{moved.data}/data")
         with moved:
+            if not has_sequence:  # such storage cannot show that the directory is the same
+                finding(moved.at, "remote", "new location")
+                weir(moved.at, "remote", "reclaim", "--all")
             archive(moved.at, "orders", "b")
             moved.stop()
-            shutil.copytree(f"{place}/data", f"{snapshot.data}/data", copy_function=os.link)
+            shutil.copytree(f"{moved.data}/data", f"{snapshot.data}/data", copy_function=os.link)
         before = topic_keys(store)
         with snapshot:
             weir(snapshot.at, "topic", "alter", "orders", "-c", "retention.ms=1")

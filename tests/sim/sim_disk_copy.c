@@ -113,6 +113,12 @@ void sim_disk_copy_unsynced(const struct sim_disk *from, const char *from_dir, s
     replace(from, from_dir, to, to_dir, false);
 }
 
+void sim_disk_attach(struct sim_disk *d)
+{
+    sim_disk_put(d, "/sys/dev/block/0:0/diskseq", BYTES("1\n"));
+    sim_disk_put(d, "/proc/sys/kernel/random/boot_id", BYTES("0\n"));
+}
+
 void sim_disk_touch_one(struct sim_disk *d, const char *path)
 {
     struct sim_place at;

@@ -20,5 +20,7 @@ void sim_disk_touch(struct sim_disk *d);
 void sim_disk_keep_times(const struct sim_disk *from, struct sim_disk *to);
 /* Makes the copy of a directory on `to` look like the same one, on a disk that was moved. */
 void sim_disk_keep_inode(const struct sim_disk *from, struct sim_disk *to, const char *dir);
+/* Gives the disk a block device and its machine a boot id, so that its directories are recognized in a new location. */
+void sim_disk_attach(struct sim_disk *d);
 /* Makes a copied file look like an original. */
 void sim_disk_touch_one(struct sim_disk *d, const char *path);

@@ -100,6 +100,7 @@ static void add_machine(struct site *s, int broker)
     (void)snprintf(voter->at.host, sizeof(voter->at.host), "10.1.%d.%d", s->options.number,
                    broker + 1);
     b->machine = sim_node_add(s->stage.run->sim, host);
+    sim_disk_attach(site_disk(s, broker));
     sim_disk_touch(site_disk(s, broker));
     SCENARIO_CHECK(config_new(&b->config) == OK, "%s", err_crumb());
     cluster_stage_configure(&s->stage, broker, "node.id",

@@ -8,12 +8,6 @@
 
 #define ORIGINAL " -b 10.0.0.1"
 
-/* Makes the machine's disk a block device, on which a directory is recognized under any host name until the next reboot. */
-static inline void attach_disk(struct sim_node *machine)
-{
-    sim_disk_put(sim_node_disk(machine), "/sys/dev/block/0:0/diskseq", BYTES("1\n"));
-}
-
 static inline struct stage *begin_with_heartbeats(struct scenario_run *run, int count)
 {
     struct stage *s = begin(
@@ -21,7 +15,7 @@ static inline struct stage *begin_with_heartbeats(struct scenario_run *run, int 
 
     for (int i = 0; i < count; i++) {
         power_off(s, i);
-        attach_disk(s->cluster.brokers[i].machine);
+        sim_disk_attach(sim_node_disk(s->cluster.brokers[i].machine));
         cluster_stage_configure(&s->cluster, i, "weir.remote.heartbeat.interval.ms", "4000");
         power_on(s, i);
     }

@@ -60,7 +60,7 @@ static struct copy copy_of(struct stage *s)
                           CONFIG_FROM_SET) == OK);
     }
     sim_disk_copy(disk_of(s, 0), "/data0", sim_node_disk(c.machine), "/data0");
-    attach_disk(c.machine);
+    sim_disk_attach(sim_node_disk(c.machine));
     sim_disk_keep_inode(disk_of(s, 0), sim_node_disk(c.machine), "/data0");
     return c;
 }

@@ -15,7 +15,7 @@ static void start_new(struct cluster_stage *s, int broker)
     }
     cluster_stage_configure(s, broker, "weir.remote.heartbeat.interval.ms", "4000");
     if (s->brokers[broker].starts == 0) {
-        attach_disk(s->brokers[broker].machine);
+        sim_disk_attach(sim_node_disk(s->brokers[broker].machine));
         sim_disk_touch(sim_node_disk(s->brokers[broker].machine));
     }
 }

@@ -29,9 +29,12 @@ TEST(a_directory_is_known_while_it_is_attached)
     CHECK(!matches_after(node, "/elsewhere", "")); /* the directory is missing */
     sim_disk_put(sim_node_disk(node), "/data/file", BYTES(""));
     sim_disk_put(sim_node_disk(node), DEVICE "/serial", BYTES("drive-scsi0\n"));
-    CHECK(!matches_after(node, BOOT_ID, "2\n"));
-    CHECK(!matches_after(node, HOST_NAME, "first\n")); /* a device number alone may be reused */
+    sim_disk_put(sim_node_disk(node), BOOT_ID, BYTES("1\n"));
+    CHECK(!matches_after(node, "/elsewhere", "")); /* a device number alone may be reused */
     sim_disk_put(sim_node_disk(node), DEVICE "/diskseq", BYTES("8\n"));
+    sim_disk_put(sim_node_disk(node), BOOT_ID, BYTES(""));
+    CHECK(!matches_after(node, "/elsewhere", "")); /* another machine may have the same device */
+    sim_disk_put(sim_node_disk(node), BOOT_ID, BYTES("2\n"));
     CHECK(matches_after(node, HOST_NAME, "second\n"));
     CHECK(!matches_after(node, DEVICE "/diskseq", "9\n"));
     CHECK(!matches_after(node, BOOT_ID, "3\n"));

@@ -33,6 +33,14 @@ static void draw(struct world *w, void *state)
     world_setting(w, HEARTBEAT_KEY, HEARTBEAT_MS);
 }
 
+static void starting(struct world *w, void *state, int broker)
+{
+    (void)state;
+    if (w->cluster.brokers[broker].starts == 0) {
+        sim_disk_attach(world_disk(w, broker));
+    }
+}
+
 static void copy_volume(struct world *w, struct site *site, int broker)
 {
     const char *dir = world_text(w, "/data%d", w->cluster.brokers[broker].disks);
@@ -151,6 +159,7 @@ static void verify(struct world *w, void *state)
 
 const struct part snapshots_part = {.state_bytes = sizeof(struct snapshots),
                                     .draw = draw,
+                                    .starting = starting,
                                     .act = act,
                                     .verify = verify,
                                     .free = release};
