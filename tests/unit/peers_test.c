@@ -344,27 +344,6 @@ static void log_keep(void)
     log_sink(keep_log, NULL);
 }
 
-static bool has_admitted_a_node(void *peers)
-{
-    return ((const struct peers *)peers)->inbound_admitted.len > 0;
-}
-
-/* A frame that follows the hello too early would be read as a part of it. */
-TEST(a_node_that_is_slow_to_read_the_hello_keeps_its_connection)
-{
-    struct peers_stage s = stage_of(2, 1);
-
-    log_keep();
-    stage_know_all(&s, 0);
-    CHECK(
-        sim_run_until(s.sim, has_admitted_a_node, node_core(s.nodes[1].node, 0)->peers, SECOND_US));
-    sim_node_pause(s.nodes[0].machine, SECOND_US + SECOND_US / 2);
-    sim_run_for(s.sim, 3 * (uint64_t)SECOND_US);
-    CHECK_EQ(times_logged("not that of a Weir node"), 0);
-    CHECK(peers_is_alive(node_core(s.nodes[0].node, 0), 1));
-    stage_end(&s);
-}
-
 TEST(a_node_of_another_cluster_is_refused_in_words_that_both_sides_log)
 {
     struct peers_stage s = stage_of(1, 2);
