@@ -51,9 +51,10 @@ static void start_step(struct check *k, enum step first)
         break;
     case READ:
     case READ_DELETED:
-        k->request = (struct object_request){.verb = OBJECT_GET,
-                                             .key = k->keys[0],
-                                             .get = {RANGE_POSITION, RANGE_BYTES, k->range, 0}};
+        k->request = (struct object_request){
+            .verb = OBJECT_GET,
+            .key = k->keys[0],
+            .get = {.position = RANGE_POSITION, .len = RANGE_BYTES, .to = k->range}};
         break;
     case LIST:
         k->request = (struct object_request){.verb = OBJECT_LIST, .key = k->folder};
