@@ -155,9 +155,10 @@ static inline struct object_request put_of(struct fixture *f, const char *key, s
 static inline struct object_request get_of(struct fixture *f, const char *key, uint64_t position,
                                            size_t len)
 {
-    return (struct object_request){.verb = OBJECT_GET,
-                                   .key = bytes_of(key),
-                                   .get = {position, len, arena_alloc(f->arena, len), 0}};
+    return (struct object_request){
+        .verb = OBJECT_GET,
+        .key = bytes_of(key),
+        .get = {.position = position, .len = len, .to = arena_alloc(f->arena, len)}};
 }
 
 static inline struct object_request delete_of(const struct bytes *keys, uint32_t count)
