@@ -56,7 +56,21 @@ static bool get_reported(const struct raft_group *leader, struct replica_sync *o
     return p != NULL && p->replica.group == leader && get_full_isr(p, out);
 }
 
-/* Returns the reported follower with the newest configuration, or NULL if any is down or does not follow this leader. */
+/* True if a follower lacks entries that it has acknowledged. It lost them in a power failure, and the leader has not heard from it since. */
+static bool has_lost_entries(const struct raft_group *leader, const struct raft_view *follower)
+{
+    struct raft_peer_view p;
+
+    for (uint32_t i = 0; raft_peer_get(leader->raft, i, &p); i++) {
+        if (p.replica_id == follower->replica_id) {
+            return follower->last.index < p.match && follower->last.index >= p.durable;
+        }
+    }
+    return false;
+}
+
+/* Returns the reported follower with the newest configuration. Returns NULL if any follower is down, does not follow this leader, or
+ * has just restarted with a shorter log: the leader cannot know that yet. */
 static const struct raft_group *find_successor(const struct raft_group *leader,
                                                const struct replica_sync *reported,
                                                agreement_find *find, struct raft_view *view)
@@ -72,6 +86,9 @@ static const struct raft_group *find_successor(const struct raft_group *leader,
             return NULL;
         }
         raft_view(g->raft, &v);
+        if (has_lost_entries(leader, &v)) {
+            return NULL;
+        }
         if (g != leader && (best == NULL || v.configuration_index > view->configuration_index)) {
             best = g;
             *view = v;
@@ -82,7 +99,7 @@ static const struct raft_group *find_successor(const struct raft_group *leader,
 
 void redundancy_check(const struct raft_group *leader, agreement_find *find)
 {
-    struct raft_view own, view;
+    struct raft_view own, view = {0};
     struct replica_sync reported;
     struct raft_configuration c;
     int voters = 0, remaining = 0;
