@@ -88,8 +88,7 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
     if (own != NULL && !remote_folder_is_owned(l->rq->image, own)) {
         out.state = BYTES("read-only");
         out.cluster = restored != NULL ? restored->source : out.cluster;
-    } else if (own != NULL && r->owner.at != NULL &&
-               !cluster_is_owner(l->rq->image, own->owner_id, r->owner)) {
+    } else if (own != NULL && folder_reader_is_taken(r, l->rq->image, own)) {
         out.state = BYTES("taken");
     } else if (own != NULL) {
         out.state = restored != NULL ? BYTES("restored") : BYTES("local");

@@ -2,6 +2,7 @@
  *
  * FLOW  Read the heartbeats and the owner files, watch the heartbeats of the clusters that would lose a folder, write the owner files,
  *       and let the controller record a new term. Each leader then compares its partition with the bucket. Every step can be repeated.
+ * TERM  A cluster without valid access may share its id with the one that has it. Its owner files get the new term, which fences the other.
  */
 #include "schema/reclaim_remote_topics.h"
 #include "broker/handlers/handler.h"
@@ -22,8 +23,10 @@ struct reclaim {
     struct alter_remote_folders_response changed;
     struct bytes own_name;
     int32_t at;
+    int32_t owner_term; /* the highest term in the owner files */
+    bool is_outranked;  /* one of those terms is later than this node's access */
     struct remote_key key;
-    char owner[REMOTE_OWNER_BYTES + 1];
+    char owner[REMOTE_OWNER_FILE_BYTES_MAX + 1];
 };
 
 static struct reclaim *reclaim_of(struct task *t)
@@ -54,6 +57,11 @@ static bool has_ended(struct task *t)
 static const struct remote_folder_record *current_folder(const struct reclaim *r)
 {
     return remote_folder_of(r->rq->image, r->change.reclaimed_topics.at[r->at]);
+}
+
+static bool has_valid_access(const struct reclaim *r)
+{
+    return store_access(r->rq->core) == STORE_GRANTED && !r->is_outranked;
 }
 
 /* Returns false after it has set an error. */
@@ -145,6 +153,8 @@ static void clusters_read(struct task *t)
             r->change.reclaim_term = c->heartbeat.reclaim_term;
         }
     }
+    r->change.reclaim_term =
+        MAX(r->change.reclaim_term, remote_folders_summarize(r->rq->image).reclaim_term);
     r->change.owner_id = cluster_name_id(r->own_name);
     r->change.accepts_loss = r->in->accepts_loss;
     r->change.forgets_store = store_access(t->core) == STORE_WRONG;
@@ -175,12 +185,14 @@ static void owner_read(struct task *t)
     const struct remote_folder_record *folder = &r->reader.folder;
     struct reclaim_remote_topics_response_topic *out = &r->out->topics.at[r->at++];
     bool is_owned = remote_folder_is_owned(r->rq->image, folder);
-    bool is_taken = r->reader.owner.at != NULL &&
-                    !cluster_is_owner(r->rq->image, folder->owner_id, r->reader.owner);
+    bool is_taken = folder_reader_is_taken(&r->reader, r->rq->image, folder);
 
     if (has_ended(t)) {
         return;
     }
+    r->is_outranked |= store_is_outranked(t->core, folder, r->reader.owner_term);
+    r->owner_term = MAX(r->owner_term, r->reader.owner_term);
+    r->change.reclaim_term = MAX(r->change.reclaim_term, r->owner_term);
     const struct bytes backup = other_clusters_backing_up(&r->reader.clusters, folder, BYTES_NULL);
 
     if (backup.at != NULL && (!is_owned || is_taken) && !r->in->accepts_loss) {
@@ -196,7 +208,7 @@ static void owner_read(struct task *t)
         struct other_cluster *c = &r->reader.clusters.at[i];
 
         if (bytes_equal(c->name, r->own_name)
-                ? store_access(t->core) != STORE_GRANTED
+                ? !has_valid_access(r)
                 : (!is_owned || is_taken) && other_cluster_uses(c, folder)) {
             c->is_watched = true;
             out->cluster = c->name;
@@ -215,14 +227,15 @@ static void watched(struct task *t)
     }
     for (int32_t i = 0; i < all->count; i++) {
         /* After an earlier reclaim, the watch may read the new heartbeat before this node's own check does. */
-        bool is_self = bytes_equal(all->at[i].name, r->own_name) &&
-                       (store_access(t->core) == STORE_GRANTED || all->at[i].lists_this_node);
+        const bool has_own_name = bytes_equal(all->at[i].name, r->own_name);
+        const bool is_self = has_own_name && (has_valid_access(r) || all->at[i].lists_this_node);
 
         if (all->at[i].is_running && !is_self) {
             respond(r, KAFKA_POLICY_VIOLATION,
                     arena_format(t->arena,
-                                 "Another cluster, %.*s, is running and uses these objects. Stop "
+                                 "Another cluster%s, %.*s, is running and uses these objects. Stop "
                                  "it first; --force ends its uploads.",
+                                 has_own_name ? " with this one's identity" : "",
                                  BYTES_ARG(all->at[i].name)));
             return;
         }
@@ -238,8 +251,14 @@ static void write_owners(struct task *t)
         return;
     }
     if (r->at-- > 0) {
+        /* The controller records at least the new term. A cluster with access must not outrank itself until then. */
+        const int32_t term = has_valid_access(r)
+                                 ? MIN(r->owner_term, current_folder(r)->reclaim_term)
+                                 : MIN(r->change.reclaim_term, INT32_MAX - 1) + 1;
+
         remote_owner_key(current_folder(r), &r->key);
-        store_task_put(t, remote_key_view(&r->key), remote_owner_text(r->change.owner_id, r->owner),
+        store_task_put(t, remote_key_view(&r->key),
+                       remote_owner_text_with_term(r->change.owner_id, term, r->owner),
                        write_owners);
     } else {
         task_call(t,

@@ -6,19 +6,36 @@
 
 #include "broker/image/schema_ids.h"
 #include "broker/peers/peer_history.h"
+#include "broker/peers/peer_identity.h"
 #include "broker/restore/directory_location.h"
 #include "broker/tiering/tiering.h"
 
 enum { WATCH_SLACK_US = 1000 * 1000, MISSED_HALF_INTERVALS = 6 };
 
-bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process)
+static bool has_process(struct int64_array processes, int64_t process)
 {
-    for (int32_t i = 0; i < h->processes.len; i++) {
-        if (h->processes.at[i] == process) {
+    for (int32_t i = 0; i < processes.len; i++) {
+        if (processes.at[i] == process) {
             return true;
         }
     }
     return false;
+}
+
+bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process)
+{
+    return has_process(h->processes, process);
+}
+
+bool heartbeat_admits(const struct cluster_heartbeat *h, int64_t process)
+{
+    return heartbeat_lists(h, process) && !has_process(h->unseen_processes, process);
+}
+
+bool claim_has_seen_process(const struct core *c, const struct image_broker *b)
+{
+    return b->id == c->node->broker_id || b->epoch > tiering_startup_version(c) ||
+           (c->peers != NULL && store_process_of(c, b) == (int64_t)peers_incarnation(c, b->id));
 }
 
 uint64_t claim_watch_us(const struct store_claim *claim, int half_intervals)
@@ -46,7 +63,8 @@ void claim_observe(struct store_claim *claim)
     /* Restarts add metadata records, so a backup's offset soon passes the heartbeat's. Its schemas are still missing then. */
     w->is_old |= claim->read.schema_versions > schema_versions_ever(image_schemas(c->image));
     /* A heartbeat that this cluster wrote after this process had registered would list the process. */
-    w->is_old |= claim->read.metadata_offset > tiering_startup_version(c);
+    w->is_old |= claim->read.metadata_offset > tiering_startup_version(c) &&
+                 !heartbeat_lists(&claim->read, (int64_t)c->node->incarnation);
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         int64_t process = store_process_of(c, b);

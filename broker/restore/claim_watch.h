@@ -1,4 +1,4 @@
-/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not list its process. Private to store_claim.c and claim_marks.c.
+/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not admit its process. Private to store_claim.c and claim_marks.c.
  *
  * The functions run on core 0, after the heartbeat was read. They do no I/O.
  */
@@ -13,7 +13,11 @@ enum {
     OLD_WATCH_HALF_INTERVALS = 8,
 };
 
+/* True if the heartbeat lists the process, and its writer has seen that process in its own cluster. */
+bool heartbeat_admits(const struct cluster_heartbeat *h, int64_t process);
 bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process);
+/* True if the broker's registered process is known to belong to this cluster. A copy's metadata names processes of its original. */
+bool claim_has_seen_process(const struct core *c, const struct image_broker *b);
 
 /* Updates claim->watch: restarts it and counts a change if the heartbeat is new, and notes if this cluster's metadata is older. */
 void claim_observe(struct store_claim *claim);

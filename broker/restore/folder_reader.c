@@ -7,6 +7,7 @@
 #include "base/err_explain.h"
 #include "base/hex.h"
 #include "broker/image/image_records.h"
+#include "broker/tiering/store_access.h"
 
 enum {
     ATTEMPTS_MAX = 3,
@@ -92,11 +93,11 @@ bool folder_reader_has_whole_name(const struct folder_reader *r)
 static void owner_read(struct task *t)
 {
     struct folder_reader *r = folder_reader_of(t);
+    struct bytes text = t->err == OK ? r->clusters.store.content : BYTES_NULL;
 
+    r->owner_term = remote_owner_take_term(&text);
     r->owner =
-        t->err == OK
-            ? arena_copy(t->arena, bytes_slice(r->clusters.store.content, 0, REMOTE_OWNER_BYTES))
-            : BYTES_NULL;
+        t->err == OK ? arena_copy(t->arena, bytes_slice(text, 0, REMOTE_OWNER_BYTES)) : BYTES_NULL;
     t->err = t->err == ERR_NOT_FOUND ? OK : t->err;
     r->done(t);
 }
@@ -106,6 +107,14 @@ void folder_reader_read_owner(struct folder_reader *r, task_step *done)
     r->done = done;
     remote_owner_key(&r->folder, &r->key);
     store_task_get(&r->clusters.store.task, remote_key_view(&r->key), owner_read);
+}
+
+bool folder_reader_is_taken(const struct folder_reader *r, const struct image *image,
+                            const struct remote_folder_record *own)
+{
+    return r->owner.at != NULL &&
+           (!cluster_is_owner(image, own->owner_id, r->owner) ||
+            store_is_outranked(r->clusters.store.task.core, own, r->owner_term));
 }
 
 static void visit(struct task *t, const struct object_entry *entry)

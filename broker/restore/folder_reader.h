@@ -10,7 +10,8 @@ struct folder_reader {
     struct other_clusters clusters; /* also contains the reader's task */
     struct remote_folder_record folder;
 
-    struct bytes owner; /* the content of the owner file, or null */
+    struct bytes owner; /* the first line of the owner file, or null */
+    int32_t owner_term; /* its reclaim term, or 0 */
 
     uint32_t history; /* if not 0, a manifest of this history is preferred to newer ones */
 
@@ -47,8 +48,11 @@ bool folder_reader_select(struct folder_reader *r, struct bytes name);
 /* Adds readers of the selected folder, which divide the memory of one and are freed with `r`. None may be reading when the request is
  * answered. Returns ERR_NOMEM. */
 enum err folder_reader_add_helpers(struct folder_reader *r);
-/* Reads the folder's owner file into r->owner. */
+/* Reads the folder's owner file into r->owner and r->owner_term. */
 void folder_reader_read_owner(struct folder_reader *r, task_step *done);
+/* True if the owner file that was read gives the folder to another cluster. `own` is this cluster's record of the folder. */
+bool folder_reader_is_taken(const struct folder_reader *r, const struct image *image,
+                            const struct remote_folder_record *own);
 /* Reads the partition's newest manifest, and if `wants_entries`, the names of all its objects. The task fails with ERR_CORRUPT or
  * ERR_UNSUPPORTED if that manifest cannot be used. */
 void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,

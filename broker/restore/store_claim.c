@@ -85,7 +85,7 @@ static bool is_own(const struct store_claim *claim)
     const struct core *c = claim->store.task.core;
 
     if (claim->read.processes.len > 0) {
-        return heartbeat_lists(&claim->read, (int64_t)c->node->incarnation);
+        return heartbeat_admits(&claim->read, (int64_t)c->node->incarnation);
     }
     return claim->is_readable && claim->holds;
 }
@@ -444,8 +444,13 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     directory_note_heartbeat(c, h->written_ms);
     claim->watch = (struct claim_watch){0};
     for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
-        claim->is_current &= heartbeat_lists(h, store_process_of(c, image_broker_at(c->image, i)));
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        claim->is_current &= claim_has_seen_process(c, b)
+                                 ? heartbeat_admits(h, store_process_of(c, b))
+                                 : heartbeat_lists(h, store_process_of(c, b));
     }
+    store_access_term_set(c, h->reclaim_term);
     if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
         claim_set_access(claim, STORE_GRANTED);
     } else {
@@ -598,6 +603,22 @@ static void schemas_added(struct task *t)
     finish(claim);
 }
 
+static void list_processes(struct task *t, struct cluster_heartbeat *h)
+{
+    const struct core *c = t->core;
+
+    h->processes = int64_array_new(t->arena, image_broker_count(c->image));
+    h->unseen_processes.at = int64_array_new(t->arena, h->processes.len).at;
+    for (int32_t i = 0; !t->arena->exhausted && i < h->processes.len; i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        h->processes.at[i] = store_process_of(c, b);
+        if (!claim_has_seen_process(c, b)) {
+            h->unseen_processes.at[h->unseen_processes.len++] = h->processes.at[i];
+        }
+    }
+}
+
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
 {
     struct core *c = claim->store.task.core;
@@ -630,8 +651,5 @@ void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
         h->backup_keep_ms = backup.keep_ms;
         h->is_backup_enabled = backup.state == BACKUP_ENABLED;
     }
-    h->processes = int64_array_new(claim->store.task.arena, image_broker_count(c->image));
-    for (int32_t i = 0; i < h->processes.len; i++) {
-        h->processes.at[i] = store_process_of(c, image_broker_at(c->image, i));
-    }
+    list_processes(&claim->store.task, h);
 }

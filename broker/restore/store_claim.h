@@ -4,6 +4,8 @@
  * random ids of the brokers' processes, and a node may change the store once it has read its own id there.
  *
  * WRITER    The one node that writes the heartbeat: the leader of partition 0 of __remote_log_state.
+ * UNSEEN    A snapshot's metadata names processes that still run in the original. So the writer admits only the processes that it has
+ *           reached, or that have registered after it.
  * TAKEOVER  The writer watches a heartbeat that lists other processes, and replaces it if it stops changing. If the heartbeat keeps
  *           changing, this cluster is a copy, and its folders become read-only until an operator reclaims them.
  * MOVED     A copy that has started in another location (directory_location.h) takes nothing over, because its original may only be
@@ -13,6 +15,8 @@
  *           The same applies if there is no heartbeat, because the original may never have reached the store.
  * CONFIRM   A reclaim, or the removal of a copy's mark, confirms the location of the nodes that are running then. It confirms no later copy.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
+ * FENCE     A node learns of another cluster's reclaim from the heartbeat only after an interval. So a copy's reclaim also puts its term
+ *           into the owner files, which the original reads before it deletes (store_is_outranked() in store_access.h).
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
  * OLD       If the heartbeat shows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.

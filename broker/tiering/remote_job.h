@@ -61,7 +61,7 @@ struct remote_job {
     remote_step *next;
     bool needs_ownership;
     remote_step *after_owner, *after_backup;
-    uint8_t owner_text[REMOTE_OWNER_BYTES + 1];
+    uint8_t owner_text[REMOTE_OWNER_FILE_BYTES_MAX + 1];
     uint64_t owner_hash; /* the hash of the owner file's content at the last read */
     int owner_reads, owner_matches;
 };
@@ -92,7 +92,7 @@ void remote_job_resume(struct remote_job *j, enum remote_job_state state);
 void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next);
 /* Parses entry `i` of the page that a listing of a partition's folder has returned. */
 struct remote_name remote_job_listed(const struct remote_job *j, uint32_t i);
-/* Reads the owner file, and sets j->is_foreign if it names another cluster. Overwrites j->key. */
+/* Reads the owner file, and sets j->is_foreign if it names another cluster, or a later reclaim by a copy. Overwrites j->key. */
 void remote_job_read_owner(struct remote_job *j, remote_step *next);
 /* Like remote_job_read_owner(), but the job fails if the folder belongs to another cluster. */
 void remote_job_check_owner(struct remote_job *j, remote_step *next);

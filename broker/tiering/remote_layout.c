@@ -81,7 +81,33 @@ struct bytes remote_owner_text(int64_t owner_id, char room[REMOTE_OWNER_BYTES + 
     return bytes_of(room);
 }
 
+struct bytes remote_owner_text_with_term(int64_t owner_id, int32_t term,
+                                         char room[REMOTE_OWNER_FILE_BYTES_MAX + 1])
+{
+    (void)remote_owner_text(owner_id, room);
+    if (term > 0) {
+        (void)snprintf(room + REMOTE_OWNER_BYTES,
+                       REMOTE_OWNER_FILE_BYTES_MAX + 1 - REMOTE_OWNER_BYTES, "%010" PRId32 "\n",
+                       term);
+    }
+    return bytes_of(room);
+}
+
 /* ---- parsing ---- */
+
+int32_t remote_owner_take_term(struct bytes *text)
+{
+    int64_t term;
+
+    if (text->len != REMOTE_OWNER_FILE_BYTES_MAX || text->at[text->len - 1] != '\n' ||
+        bytes_to_i64(bytes_slice(*text, REMOTE_OWNER_BYTES, text->len - REMOTE_OWNER_BYTES - 1),
+                     &term) != OK ||
+        term <= 0 || term > INT32_MAX) {
+        return 0;
+    }
+    text->len = REMOTE_OWNER_BYTES;
+    return (int32_t)term;
+}
 
 /* Skips a dash, and takes `digits` characters. Wrong characters give some number, which the caller's comparison rejects. */
 static uint64_t take(struct bytes *rest, size_t digits)

@@ -69,7 +69,10 @@ struct remote_name {
 /* `name` is a key without its partition's folder. It is untrusted. */
 struct remote_name remote_name_parse(struct bytes name);
 
-enum { REMOTE_OWNER_BYTES = 17 };
+enum {
+    REMOTE_OWNER_BYTES = 17,                              /* the line with the id */
+    REMOTE_OWNER_FILE_BYTES_MAX = REMOTE_OWNER_BYTES + 11 /* with a term */
+};
 
 /* The owner file of a restored topic that was deleted. It stays, so that a former owner does not use the folder again. */
 #define REMOTE_OWNER_NOBODY BYTES("0000000000000000\n")
@@ -77,6 +80,11 @@ enum { REMOTE_OWNER_BYTES = 17 };
 /* The owner file holds remote_folder_record.owner_id. A folder without the file belongs to the cluster that created it. */
 void remote_owner_key(const struct remote_folder_record *r, struct remote_key *out);
 struct bytes remote_owner_text(int64_t owner_id, char room[REMOTE_OWNER_BYTES + 1]);
+/* A copy has its original's id, so its reclaim adds a second line with the reclaim term. A term of 0 adds none. */
+struct bytes remote_owner_text_with_term(int64_t owner_id, int32_t term,
+                                         char room[REMOTE_OWNER_FILE_BYTES_MAX + 1]);
+/* Returns the term in the content of an owner file, and removes its line from `text`. Returns 0 if there is no such line. */
+int32_t remote_owner_take_term(struct bytes *text);
 
 enum { REMOTE_ENTRY_BYTES = 72 };
 

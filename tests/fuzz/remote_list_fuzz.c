@@ -88,6 +88,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct remote_name name = remote_name_parse(in);
 
     ASSERT(name.kind != REMOTE_NAME_ENTRY || name.entry.summary.base_offset < name.entry.end);
+    struct bytes owner = in;
+
+    ASSERT(remote_owner_take_term(&owner) > 0 ? owner.len == REMOTE_OWNER_BYTES
+                                              : owner.len == in.len);
     parse_manifest(in);
     load(in);
     rebuild(in);

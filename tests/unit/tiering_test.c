@@ -52,6 +52,27 @@ TEST(a_data_key_has_the_whole_entry_and_no_other_name_is_taken_for_one)
     CHECK_EQ(remote_name_parse(BYTES("manifest-12-0000000a")).kind, REMOTE_NAME_UNKNOWN);
 }
 
+TEST(an_owner_file_has_a_term_only_if_its_second_line_is_valid)
+{
+    static const char *const invalid[] = {"00000000000000ab\n",
+                                          "00000000000000ab\n0000000000\n",
+                                          "00000000000000ab\n2147483648\n",
+                                          "00000000000000ab\n00000000x7\n",
+                                          "00000000000000ab\n00000000007",
+                                          "00000000000000ab\n7\n"};
+    char room[REMOTE_OWNER_FILE_BYTES_MAX + 1];
+    struct bytes text = remote_owner_text_with_term(0xab, INT32_MAX, room);
+
+    CHECK_EQ(remote_owner_take_term(&text), INT32_MAX);
+    CHECK(bytes_equal(text, bytes_of(invalid[0])));
+    CHECK(bytes_equal(remote_owner_text_with_term(0xab, 0, room), bytes_of(invalid[0])));
+    for (size_t i = 0; i < COUNT_OF(invalid); i++) {
+        text = bytes_of(invalid[i]);
+        CHECK_EQ(remote_owner_take_term(&text), 0);
+        CHECK_EQ(text.len, strlen(invalid[i]));
+    }
+}
+
 TEST(the_longest_topic_name_gives_a_valid_key)
 {
     char name[250] = {0};

@@ -1,0 +1,179 @@
+/* tests/sim/tiering_forced_reclaim_scenario.c: snapshots of a running cluster start in another network, and reclaim the store by force.
+ *
+ * PROMISES  Once the reclaim has succeeded, the original removes none of the copy's records, and all its nodes lose their access.
+ */
+#include "tests/sim/tiering_location_stage.h"
+
+#include "tests/sim/script_records.h"
+#include "tests/sim/site.h"
+
+enum { NODES = 3 };
+#define SKIPPED_IDS_MIN (INT64_C(1) << 40) /* see id_skip.c; a restart leaves a smaller gap */
+
+static void must_run(struct stage *s, const char *command, const char *brokers)
+{
+    const struct command how = terminal(s);
+    const struct command_result r = command_run(&how, "%s -b %s", command, brokers);
+
+    SCENARIO_CHECK(r.status == 0, "'%s' fails: %s", command, r.err);
+}
+
+static int count_with(const struct cluster_stage *cluster, enum store_access access)
+{
+    int count = 0;
+
+    for (int i = 0; i < cluster->count; i++) {
+        struct node *n = cluster->brokers[i].node;
+
+        count += n != NULL && store_access(node_core(n, 0)) == access;
+    }
+    return count;
+}
+
+/* Starts the snapshots, except that of `absent`, and waits until they know that they are a copy. */
+static struct site *start_snapshots(struct stage *s, int absent)
+{
+    static const char *const settings[] = {TIERED_SETTINGS, "weir.remote.heartbeat.interval.ms",
+                                           "4000", NULL};
+    struct site *copy = site_new(s->cluster.run, &(struct site_options){.number = 7,
+                                                                        .count = NODES,
+                                                                        .settings = settings,
+                                                                        .bucket = s->model.bucket,
+                                                                        .scratch = &s->scratch});
+
+    for (int i = 0; i < NODES; i++) {
+        sim_disk_copy(disk_of(s, i), "/data0", site_disk(copy, i), SITE_DATA);
+        for (int k = 0; k < NODES; k++) {
+            sim_net_cut_both(s->cluster.brokers[k].machine, copy->stage.brokers[i].machine);
+        }
+        if (i != absent) {
+            site_power_on(copy, i);
+        }
+    }
+    WAIT(s, count_with(&copy->stage, STORE_USED_BY_OTHER) == NODES - (absent >= 0));
+    return copy;
+}
+
+static void count_record(void *context, const struct script_record *r)
+{
+    (void)r;
+    ++*(int64_t *)context;
+}
+
+/* After a restart, a partition takes its log start from the store. */
+static void check_records_after_restart(struct stage *s, struct site *copy)
+{
+    int64_t count = 0;
+    struct script_reader reader = {.topic = TIERED_TOPIC, .take = count_record, .context = &count};
+
+    site_power_off(copy, SITE_ALL);
+    site_power_on(copy, SITE_ALL);
+    WAIT(s, count_with(&copy->stage, STORE_GRANTED) == NODES);
+    run_for(s, 5 * SECOND_US);
+    script_read_all(copy->client, &reader);
+    SCENARIO_CHECK(count == acked_end(s), "the copy has %" PRId64 " of %" PRId64 " records", count,
+                   acked_end(s));
+}
+
+/* The copy's metadata names a process of the absent node, and that process still runs in the original. */
+SCENARIO(tiering_copy_gives_no_access_to_a_process_of_its_original, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    const int absent = (int)(run->seed % NODES);
+    struct site *copy = start_snapshots(s, absent);
+    const struct command how = terminal(s);
+
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    WAIT(s, count_with(&s->cluster, STORE_GRANTED) == 0);
+    run_for(s, 2 * LONG_WATCH_US);
+    SCENARIO_CHECK(count_with(&s->cluster, STORE_GRANTED) == 0 &&
+                       count_with(&copy->stage, STORE_GRANTED) == NODES - 1,
+                   "the store has not stayed with the copy");
+    const struct command_result r =
+        command_run(&how, "remote reclaim --all -b 10.0.0.%d", absent + 1);
+
+    SCENARIO_CHECK(r.status != 0 && strstr(r.err, "is running") != NULL,
+                   "the original takes the store from a running cluster: %s", r.err);
+    check_records_after_restart(s, copy);
+    site_free(copy);
+    end(s);
+}
+
+/* The original has not read the copy's heartbeat yet, so its nodes still have access. */
+SCENARIO(tiering_forced_reclaim_fences_the_original_at_once, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct site *copy = start_snapshots(s, -1);
+    const struct command how = terminal(s);
+
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    (void)command_run(&how,
+                      run->seed % 2 ? "topic trim %s --to end --yes" ORIGINAL
+                                    : "topic delete %s --yes" ORIGINAL,
+                      TIERED_TOPIC);
+    run_for(s, 2 * LONG_WATCH_US);
+    check_records_after_restart(s, copy);
+    site_free(copy);
+    end(s);
+}
+
+/* The operator takes the store back before, or after, the original has recorded that it only reads. */
+SCENARIO(tiering_forced_reclaim_can_be_undone, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct site *copy = start_snapshots(s, -1);
+
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    run_for(s, run->seed % 2 * LONG_WATCH_US);
+    must_run(s, "remote reclaim --all --force", "10.0.0.1");
+    WAIT(s, count_with(&copy->stage, STORE_GRANTED) == 0 && all_have(s, STORE_GRANTED));
+    archive(s, 2);
+    converge(s);
+    site_free(copy);
+    end(s);
+}
+
+/* The backup's metadata is older than the owner file, but it takes over a heartbeat that is not. */
+SCENARIO(tiering_backup_from_before_a_forced_reclaim_continues, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+
+    back_up(s);
+    struct site *copy = start_snapshots(s, -1);
+
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    WAIT(s, count_with(&s->cluster, STORE_GRANTED) == 0);
+    site_free(copy);
+    put_back(s);
+    WAIT(s, has_moved(s) && all_have(s, STORE_GRANTED));
+    archive(s, 2);
+    converge(s);
+    end(s);
+}
+
+/* To the restarted nodes, the isolated one looks like a node of their original. It may still think that it writes the heartbeat. */
+SCENARIO(tiering_node_that_the_writer_has_not_reached_regains_its_access, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct sim_node *isolated = s->cluster.brokers[2].machine;
+
+    make_writer(s, run->seed % 2 ? 2 : 0);
+    const int64_t producer_id = new_producer_id(s);
+
+    for (int i = 0; i < 2; i++) {
+        power_off(s, i);
+        sim_net_cut_both(s->cluster.brokers[i].machine, isolated);
+        power_on(s, i);
+    }
+    run_for(s, 3 * LONG_WATCH_US);
+    sim_net_heal_all(s->sim);
+    make_writer(s, 2);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    archive(s, 2);
+    converge(s);
+    const int64_t gap = new_producer_id(s) - producer_id;
+
+    SCENARIO_CHECK(gap < SKIPPED_IDS_MIN,
+                   "producer ids have skipped %" PRId64 ", as if the metadata were old", gap);
+    end(s);
+}
