@@ -24,7 +24,8 @@ struct reclaim {
     struct bytes own_name;
     int32_t at;
     int32_t owner_term; /* the highest term in the owner files */
-    bool is_outranked;  /* one of those terms is later than this node's access */
+    bool
+        is_outranked; /* an owner file or the heartbeat shows that this node's access is outdated */
     struct remote_key key;
     char owner[REMOTE_OWNER_FILE_BYTES_MAX + 1];
 };
@@ -151,6 +152,8 @@ static void clusters_read(struct task *t)
 
         if (c->has_heartbeat && bytes_equal(c->name, r->own_name)) {
             r->change.reclaim_term = c->heartbeat.reclaim_term;
+            r->is_outranked = store_has_heartbeats(t->core) && c->heartbeat.processes.len > 0 &&
+                              !heartbeat_admits(&c->heartbeat, (int64_t)t->core->node->incarnation);
         }
     }
     r->change.reclaim_term =
@@ -190,7 +193,7 @@ static void owner_read(struct task *t)
     if (has_ended(t)) {
         return;
     }
-    r->is_outranked |= store_is_outranked(t->core, folder, r->reader.owner_term);
+    r->is_outranked |= r->reader.owner_term > folder->reclaim_term;
     r->owner_term = MAX(r->owner_term, r->reader.owner_term);
     r->change.reclaim_term = MAX(r->change.reclaim_term, r->owner_term);
     const struct bytes backup = other_clusters_backing_up(&r->reader.clusters, folder, BYTES_NULL);

@@ -4,6 +4,7 @@
  */
 #include "broker/restore/claim_watch.h"
 
+#include "broker/image/remote_folders.h"
 #include "broker/image/schema_ids.h"
 #include "broker/peers/peer_history.h"
 #include "broker/peers/peer_identity.h"
@@ -11,26 +12,6 @@
 #include "broker/tiering/tiering.h"
 
 enum { WATCH_SLACK_US = 1000 * 1000, MISSED_HALF_INTERVALS = 6 };
-
-static bool has_process(struct int64_array processes, int64_t process)
-{
-    for (int32_t i = 0; i < processes.len; i++) {
-        if (processes.at[i] == process) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process)
-{
-    return has_process(h->processes, process);
-}
-
-bool heartbeat_admits(const struct cluster_heartbeat *h, int64_t process)
-{
-    return heartbeat_lists(h, process) && !has_process(h->unseen_processes, process);
-}
 
 bool claim_has_seen_process(const struct core *c, const struct image_broker *b)
 {
@@ -180,6 +161,22 @@ bool claim_is_moved_copy(const struct store_claim *claim)
            (store_access(claim->store.task.core) == STORE_MOVED_COPY ||
             claim_has_watched(claim, evidence == EVIDENCE_COPY ? WATCH_HALF_INTERVALS
                                                                : OLD_WATCH_HALF_INTERVALS));
+}
+
+bool claim_lacks_reclaim(const struct store_claim *claim)
+{
+    const struct image *image = claim->store.task.core->image;
+
+    for (int32_t i = 0; i < image_record_count(image, RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *own = image_record_at(image, RECORDS_REMOTE_FOLDER, i);
+        const struct cluster_heartbeat_folder *f = heartbeat_find_folder(&claim->read, own);
+
+        if (f != NULL && remote_folder_is_owned(image, own) &&
+            f->reclaim_term > own->reclaim_term) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool claim_has_watched(const struct store_claim *claim, int half_intervals)

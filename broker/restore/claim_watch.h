@@ -13,9 +13,6 @@ enum {
     OLD_WATCH_HALF_INTERVALS = 8,
 };
 
-/* True if the heartbeat lists the process, and its writer has seen that process in its own cluster. */
-bool heartbeat_admits(const struct cluster_heartbeat *h, int64_t process);
-bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process);
 /* True if the broker's registered process is known to belong to this cluster. A copy's metadata names processes of its original. */
 bool claim_has_seen_process(const struct core *c, const struct image_broker *b);
 
@@ -35,6 +32,8 @@ void claim_note_peer(struct store_claim *claim, int32_t broker, int8_t sent);
 bool claim_has_heard_all(const struct store_claim *claim);
 /* True if the takeover must wait for the operator, because the strongest evidence among the brokers is that of a copy, or is none. */
 bool claim_is_moved_copy(const struct store_claim *claim);
+/* True if the heartbeat shows a reclaim of one of this cluster's folders that the metadata lacks. */
+bool claim_lacks_reclaim(const struct store_claim *claim);
 /* True if the heartbeat, which must be readable, has a longer default retention, and the operator may not have shortened it. */
 bool claim_keeps_more(const struct store_claim *claim);
 

@@ -254,8 +254,11 @@ static void write_heartbeat(struct task *t)
         const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
 
         if (remote_folder_is_owned(c->image, r)) {
-            h.folders.at[count++] = (struct cluster_heartbeat_folder){
-                .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
+            h.folders.at[count++] =
+                (struct cluster_heartbeat_folder){.topic_id = r->topic_id,
+                                                  .folder_id = r->folder_id,
+                                                  .deleted = r->deleted,
+                                                  .reclaim_term = r->reclaim_term};
         }
     }
     store_claim_sign(&b->claim, &h);

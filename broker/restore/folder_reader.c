@@ -7,7 +7,6 @@
 #include "base/err_explain.h"
 #include "base/hex.h"
 #include "broker/image/image_records.h"
-#include "broker/tiering/store_access.h"
 
 enum {
     ATTEMPTS_MAX = 3,
@@ -113,8 +112,7 @@ bool folder_reader_is_taken(const struct folder_reader *r, const struct image *i
                             const struct remote_folder_record *own)
 {
     return r->owner.at != NULL &&
-           (!cluster_is_owner(image, own->owner_id, r->owner) ||
-            store_is_outranked(r->clusters.store.task.core, own, r->owner_term));
+           (!cluster_is_owner(image, own->owner_id, r->owner) || r->owner_term > own->reclaim_term);
 }
 
 static void visit(struct task *t, const struct object_entry *entry)

@@ -6,9 +6,8 @@
 #include "broker/restore/other_clusters.h"
 
 #include "base/log.h"
-#include "base/sort.h"
+#include "broker/core/node.h"
 #include "broker/image/backup_state.h"
-#include "broker/restore/claim_watch.h"
 #include "broker/tiering/remote_layout.h"
 
 /* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
@@ -242,26 +241,11 @@ static void watched_read(struct task *t)
 
 /* ---- folders ---- */
 
-static const struct cluster_heartbeat_folder *find_folder(const struct cluster_heartbeat *h,
-                                                          const struct remote_folder_record *folder)
-{
-    int32_t low = LOWER_BOUND(i, h->folders.len,
-                              uuid_compare(h->folders.at[i].topic_id, folder->topic_id) < 0);
-
-    for (; low < h->folders.len && uuid_equal(h->folders.at[low].topic_id, folder->topic_id);
-         low++) {
-        if (h->folders.at[low].folder_id == folder->folder_id) {
-            return &h->folders.at[low];
-        }
-    }
-    return NULL;
-}
-
 bool other_cluster_uses(const struct other_cluster *cluster,
                         const struct remote_folder_record *folder)
 {
     const struct cluster_heartbeat_folder *f =
-        cluster->has_heartbeat ? find_folder(&cluster->heartbeat, folder) : NULL;
+        cluster->has_heartbeat ? heartbeat_find_folder(&cluster->heartbeat, folder) : NULL;
 
     return f != NULL && !f->deleted;
 }
@@ -278,7 +262,7 @@ struct bytes other_clusters_backing_up(const struct other_clusters *o,
 
         for (int32_t i = 0; i < o->count; i++) {
             if (o->at[i].has_heartbeat && bytes_equal(o->at[i].name, name)) {
-                may_need = find_folder(&o->at[i].heartbeat, folder) != NULL;
+                may_need = heartbeat_find_folder(&o->at[i].heartbeat, folder) != NULL;
             }
         }
         if (may_need && !bytes_equal(name, own)) {
@@ -307,7 +291,7 @@ struct folder_user other_clusters_user(const struct other_clusters *o,
 
     for (const struct other_cluster *c = o->at; c != NULL && c < o->at + o->count; c++) {
         const struct cluster_heartbeat_folder *f =
-            c->has_heartbeat ? find_folder(&c->heartbeat, folder) : NULL;
+            c->has_heartbeat ? heartbeat_find_folder(&c->heartbeat, folder) : NULL;
 
         if (f != NULL && is_owner(c, owner)) {
             return (struct folder_user){c, f->deleted};

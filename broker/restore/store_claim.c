@@ -137,6 +137,20 @@ static bool pause_for_retention(struct store_claim *claim)
     return true;
 }
 
+/* Returns true if the takeover must wait, because the heartbeat's cluster has reclaimed this one's topics. */
+static bool pause_for_later_reclaim(struct store_claim *claim)
+{
+    if (!claim_lacks_reclaim(claim)) {
+        return false;
+    }
+    if (store_access(claim->store.task.core) != STORE_USED_BY_OTHER) {
+        log_error("the store was reclaimed without this cluster; uploads and retention are paused",
+                  "advice=\"%s\"", store_access_failure(STORE_USED_BY_OTHER));
+    }
+    claim_set_access(claim, STORE_USED_BY_OTHER);
+    return true;
+}
+
 /* Returns true if the takeover must wait, because this cluster is a copy in another location. */
 static bool pause_as_moved_copy(struct store_claim *claim)
 {
@@ -450,7 +464,6 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
                                  ? heartbeat_admits(h, store_process_of(c, b))
                                  : heartbeat_lists(h, store_process_of(c, b));
     }
-    store_access_term_set(c, h->reclaim_term);
     if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
         claim_set_access(claim, STORE_GRANTED);
     } else {
@@ -497,7 +510,8 @@ static void watch_foreign(struct store_claim *claim)
         (void)report_copy(claim, true);
         return;
     }
-    const bool is_paused = pause_for_retention(claim) || pause_as_moved_copy(claim);
+    const bool is_paused =
+        pause_for_later_reclaim(claim) || pause_for_retention(claim) || pause_as_moved_copy(claim);
     const bool may_be_copy =
         w->is_old || w->changes > 0 || (claim_is_stranger(claim) && !w->has_granted_peer);
 
@@ -512,7 +526,7 @@ static void watch_foreign(struct store_claim *claim)
         claim->reclaim_term = claim->read.reclaim_term;
         claim->takeovers = MIN(claim->read.takeovers, INT32_MAX - 1) + 1;
     }
-    if (store_access(c) == STORE_MOVED_COPY && report_copy(claim, must_record_copy(claim))) {
+    if (store_is_of_original(c) && report_copy(claim, must_record_copy(claim))) {
         return;
     }
     if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {

@@ -15,8 +15,8 @@
  *           The same applies if there is no heartbeat, because the original may never have reached the store.
  * CONFIRM   A reclaim, or the removal of a copy's mark, confirms the location of the nodes that are running then. It confirms no later copy.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
- * FENCE     A node learns of another cluster's reclaim from the heartbeat only after an interval. So a copy's reclaim also puts its term
- *           into the owner files, which the original reads before it deletes (store_is_outranked() in store_access.h).
+ * FENCE     A cluster takes over no heartbeat that shows a later reclaim of its folders. It reads that only after an interval, so a
+ *           copy's reclaim also puts its term into the owner files, which every deletion reads first (broker/tiering/remote_job.c).
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
  * OLD       If the heartbeat shows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.

@@ -5,6 +5,7 @@
 #include "broker/tiering/cluster_files.h"
 
 #include "base/crc32c.h"
+#include "base/sort.h"
 #include "broker/image/internal_topics.h"
 
 enum { MAGIC = 0x57434c55, HEADER_BYTES = 8, CRC_BYTES = 4, TIME_DIGITS = 20 };
@@ -97,4 +98,39 @@ enum err cluster_file_read(struct bytes file, struct arena *arena, const struct 
                                 : fail(ERR_CORRUPT, "it is malformed");
     }
     return OK;
+}
+
+static bool has_process(struct int64_array processes, int64_t process)
+{
+    for (int32_t i = 0; i < processes.len; i++) {
+        if (processes.at[i] == process) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process)
+{
+    return has_process(h->processes, process);
+}
+
+bool heartbeat_admits(const struct cluster_heartbeat *h, int64_t process)
+{
+    return heartbeat_lists(h, process) && !has_process(h->unseen_processes, process);
+}
+
+const struct cluster_heartbeat_folder *
+heartbeat_find_folder(const struct cluster_heartbeat *h, const struct remote_folder_record *folder)
+{
+    int32_t low = LOWER_BOUND(i, h->folders.len,
+                              uuid_compare(h->folders.at[i].topic_id, folder->topic_id) < 0);
+
+    for (; low < h->folders.len && uuid_equal(h->folders.at[low].topic_id, folder->topic_id);
+         low++) {
+        if (h->folders.at[low].folder_id == folder->folder_id) {
+            return &h->folders.at[low];
+        }
+    }
+    return NULL;
 }

@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include "broker/image/remote_folders.h"
 #include "broker/objects/object_store.h"
 #include "broker/tiering/cluster_name.h"
 #include "schema/remote_snapshots.h"
@@ -36,3 +37,10 @@ struct bytes cluster_file_write(struct arena *arena, const struct message_info *
  * ERR_UNSUPPORTED for a newer format. */
 enum err cluster_file_read(struct bytes file, struct arena *arena, const struct message_info *type,
                            void *out);
+
+bool heartbeat_lists(const struct cluster_heartbeat *h, int64_t process);
+/* True if the heartbeat lists the process, and its writer has seen that process in its own cluster. */
+bool heartbeat_admits(const struct cluster_heartbeat *h, int64_t process);
+/* Returns the heartbeat's entry for the folder, or NULL. */
+const struct cluster_heartbeat_folder *
+heartbeat_find_folder(const struct cluster_heartbeat *h, const struct remote_folder_record *folder);

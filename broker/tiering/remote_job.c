@@ -225,9 +225,11 @@ static void owner_read(struct remote_job *j)
     struct bytes text = {j->owner_text, j->request.err == OK ? j->request.get.got : 0};
     const uint64_t hash = bytes_hash(text, 0);
     const int32_t term = remote_owner_take_term(&text);
-    const bool differs =
-        j->request.err == OK && (!cluster_is_owner(j->image, j->folder->owner_id, text) ||
-                                 store_is_outranked(j->core, j->folder, term));
+    /* A node without access changes nothing. It may be a backup, whose partitions must continue after the uploaded records. */
+    const bool is_outranked =
+        store_access(j->core) == STORE_GRANTED && term > j->folder->reclaim_term;
+    const bool differs = j->request.err == OK &&
+                         (is_outranked || !cluster_is_owner(j->image, j->folder->owner_id, text));
 
     j->owner_matches = hash == j->owner_hash ? j->owner_matches + 1 : 1;
     j->owner_hash = hash;

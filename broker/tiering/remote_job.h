@@ -12,9 +12,9 @@
 #include "broker/tiering/store_access.h"
 #include "storage/plog.h"
 
-#define REMOTE_FOLDER_TAKEN                                                                        \
-    "another cluster has restored this topic and owns its objects now; stop that cluster and run " \
-    "'weir remote reclaim', or delete the topic here"
+#define REMOTE_FOLDER_TAKEN                                                                     \
+    "another cluster has restored this topic, or reclaimed it, and owns its objects now; stop " \
+    "that cluster and run 'weir remote reclaim', or delete the topic here"
 
 struct remote_job;
 

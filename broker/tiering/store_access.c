@@ -18,13 +18,6 @@ bool store_may_be_of_original(const struct core *c)
            (store_access(c) == STORE_MOVED_COPY || c->node->has_unconfirmed_location);
 }
 
-bool store_is_outranked(const struct core *c, const struct remote_folder_record *folder,
-                        int32_t owner_term)
-{
-    return store_has_heartbeats(c) && store_access(c) == STORE_GRANTED &&
-           owner_term > MAX(folder->reclaim_term, c->tiering->access_term);
-}
-
 int64_t store_process_of(const struct core *c, const struct image_broker *b)
 {
     uint64_t id = 0;
@@ -38,10 +31,7 @@ int64_t store_process_of(const struct core *c, const struct image_broker *b)
 static bool visit(struct core *on, struct core_collect *round)
 {
     if (on->index != 0) {
-        const struct tiering *from = CONTAINER_OF(round, struct tiering, access_round);
-
-        on->tiering->access = from->sent_access;
-        on->tiering->access_term = from->sent_access_term;
+        on->tiering->access = CONTAINER_OF(round, struct tiering, access_round)->sent_access;
     }
     return false;
 }
@@ -60,20 +50,12 @@ void store_access_set(struct core *c, enum store_access access)
 
     ASSERT(c->index == 0);
     all->access = access;
-    if (!all->is_sending_access &&
-        (all->sent_access != access || all->sent_access_term != all->access_term)) {
+    if (!all->is_sending_access && all->sent_access != access) {
         all->is_sending_access = true;
         all->sent_access = access;
-        all->sent_access_term = all->access_term;
         all->access_round = (struct core_collect){.visit = visit, .done = sent};
         core_collect_start(c, &all->access_round);
     }
-}
-
-void store_access_term_set(struct core *c, int32_t reclaim_term)
-{
-    c->tiering->access_term = reclaim_term;
-    store_access_set(c, c->tiering->access);
 }
 
 const char *store_access_failure(enum store_access access)

@@ -7,7 +7,6 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
-#include "broker/image/remote_folders.h"
 
 #define REMOTE_NO_HEARTBEAT                                                                       \
     "it does not have this cluster's heartbeat; weir.remote.url must name the same store on all " \
@@ -53,15 +52,8 @@ static inline bool store_is_of_original(const struct core *c)
 /* True if this node has no access, and is not known to be in its place. Requests that a later reclaim would carry out are refused then. */
 bool store_may_be_of_original(const struct core *c);
 
-/* True if the folder's owner file, which has `owner_term`, shows a reclaim that is later than this node's access. A cluster with this one's
- * identity has taken the folder then. False without access, because the takeover of a heartbeat also takes over its term. */
-bool store_is_outranked(const struct core *c, const struct remote_folder_record *folder,
-                        int32_t owner_term);
-
 /* On core 0. The other cores follow a moment later. */
 void store_access_set(struct core *c, enum store_access access);
-/* Likewise, for the reclaim term of the heartbeat that admits this node. Call it before access is granted. */
-void store_access_term_set(struct core *c, int32_t reclaim_term);
 
 /* NULL for STORE_CHECKING and STORE_GRANTED. */
 const char *store_access_failure(enum store_access access);

@@ -29,9 +29,8 @@ struct tiering {
 
     bool knows_backup; /* see remote_job_check_backup() */
 
-    /* For store_access.c. Cores other than 0 use only `access` and `access_term`. */
+    /* For store_access.c. Cores other than 0 use only `access`. */
     enum store_access access, sent_access;
-    int32_t access_term, sent_access_term;
     struct core_collect access_round;
     bool is_sending_access;
 };

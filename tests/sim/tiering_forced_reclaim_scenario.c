@@ -133,8 +133,61 @@ SCENARIO(tiering_forced_reclaim_can_be_undone, SIM_FEW_SEEDS)
     end(s);
 }
 
-/* The backup's metadata is older than the owner file, but it takes over a heartbeat that is not. */
-SCENARIO(tiering_backup_from_before_a_forced_reclaim_continues, SIM_FEW_SEEDS)
+/* The copy stops before the original has seen enough heartbeats to record that it only reads. */
+SCENARIO(tiering_original_does_not_take_the_store_back_from_a_stopped_copy, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct site *copy = start_snapshots(s, -1);
+    const struct command how = terminal(s);
+    const bool restarts = run->seed % 2 == 0;
+
+    if (restarts) {
+        all_off(s);
+    }
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    WAIT(s, count_with(&copy->stage, STORE_GRANTED) == NODES);
+    site_power_off(copy, SITE_ALL);
+    if (restarts) {
+        all_on(s);
+    }
+    WAIT(s, all_have(s, STORE_USED_BY_OTHER));
+    const uint64_t changes = change_count(s);
+    const struct command_result r = command_run(&how, "remote list" ORIGINAL);
+
+    SCENARIO_CHECK(strstr(r.out, "taken") != NULL, "the topic is not shown as taken: %s", r.out);
+    must_run(s,
+             run->seed % 4 < 2 ? "topic delete " TIERED_TOPIC " --yes"
+                               : "topic trim " TIERED_TOPIC " --to end --yes",
+             "10.0.0.1");
+    run_for(s, 3 * LONG_WATCH_US);
+    SCENARIO_CHECK(change_count(s) == changes, "the original has changed the bucket");
+    check_records_after_restart(s, copy);
+    site_free(copy);
+    end(s);
+}
+
+/* Only the heartbeat shows that the original has lost the store, because the copy has no owner file in this topic's folder. */
+SCENARIO(tiering_reclaim_of_a_later_topic_finds_the_running_copy, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct site *copy = start_snapshots(s, -1);
+    const struct command how = terminal(s);
+
+    must_run(s, "topic create late -c remote.storage.enable=true", "10.0.0.1");
+    run_for(s, SECOND_US);
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    WAIT(s, count_with(&copy->stage, STORE_GRANTED) > 0);
+    const struct command_result r = command_run(&how, "remote reclaim late" ORIGINAL);
+
+    SCENARIO_CHECK(r.status != 0 && strstr(r.err, "is running") != NULL,
+                   "the original takes the store from a running cluster: %s", r.err);
+    check_records_after_restart(s, copy);
+    site_free(copy);
+    end(s);
+}
+
+/* Such a backup is identical to an original that has lost the store, so it needs the operator too. */
+SCENARIO(tiering_backup_from_before_a_forced_reclaim_needs_a_reclaim, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, NODES);
 
@@ -145,7 +198,9 @@ SCENARIO(tiering_backup_from_before_a_forced_reclaim_continues, SIM_FEW_SEEDS)
     WAIT(s, count_with(&s->cluster, STORE_GRANTED) == 0);
     site_free(copy);
     put_back(s);
-    WAIT(s, has_moved(s) && all_have(s, STORE_GRANTED));
+    WAIT(s, has_moved(s) && all_have(s, STORE_USED_BY_OTHER));
+    write_batches(s, 1);
+    confirm(s, false);
     archive(s, 2);
     converge(s);
     end(s);
