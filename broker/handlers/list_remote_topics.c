@@ -74,8 +74,9 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
     const struct remote_folder_record *own = own_folder(l);
     const struct restored_topic_record *restored =
         image_restored_topic(l->rq->image, r->folder.topic_id);
-    struct folder_user user = other_clusters_user(
-        &r->clusters, &r->folder, r->owner, r->has_manifest ? r->manifest.cluster_id : BYTES_NULL);
+    struct folder_user user =
+        other_clusters_user(&r->clusters, &r->folder, r->owner, r->owner_term,
+                            r->has_manifest ? r->manifest.cluster_id : BYTES_NULL);
     struct list_remote_topics_response_topic out = {
         .name =
             r->has_manifest ? arena_copy(t->arena, r->manifest.topic_name) : r->folder.topic_name,

@@ -126,7 +126,8 @@ void handle_reclaim_remote_topics(struct request *rq,
     } else if (r->own_name.at == NULL) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         out->error_message = BYTES("This cluster has no tiered topics. See 'weir remote restore'.");
-    } else if (in->names.len >= 0 && store_may_be_of_original(rq->core) &&
+    } else if (in->names.len >= 0 &&
+               (store_may_be_of_original(rq->core) || store_is_of_original(rq->core)) &&
                remote_folders_summarize(rq->image).owned_count > 0) {
         /* Any reclaim gives the cluster the store, and so all folders that are not marked as a copy's. */
         out->error_code = KAFKA_POLICY_VIOLATION;

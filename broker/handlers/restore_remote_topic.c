@@ -297,7 +297,8 @@ static void folder_read(struct task *t)
     struct restore *r = restore_of(t);
     struct topic_draft *d = &r->draft;
     struct folder_user user =
-        other_clusters_user(&r->reader.clusters, &r->reader.folder, r->reader.owner, d->cluster_id);
+        other_clusters_user(&r->reader.clusters, &r->reader.folder, r->reader.owner,
+                            r->reader.owner_term, d->cluster_id);
 
     if (has_failed(t, OK)) {
         return;

@@ -281,10 +281,12 @@ static bool is_owner(const struct other_cluster *c, struct bytes owner)
            (cluster_owner_id_of(c->name, &id) && bytes_equal(remote_owner_text(id, text), owner));
 }
 
-/* A former owner's heartbeat still names the folder, and marks it as deleted when it deletes its own topic. That mark does not count. */
+/* A former owner's heartbeat still names the folder, and marks it as deleted when it deletes its own topic. That mark does not count.
+ * A former owner with the same name has a lower term than the owner file. */
 struct folder_user other_clusters_user(const struct other_clusters *o,
                                        const struct remote_folder_record *folder,
-                                       struct bytes owner, struct bytes cluster_id)
+                                       struct bytes owner, int32_t owner_term,
+                                       struct bytes cluster_id)
 {
     struct folder_user best = {0};
     bool is_named = false;
@@ -294,7 +296,7 @@ struct folder_user other_clusters_user(const struct other_clusters *o,
             c->has_heartbeat ? heartbeat_find_folder(&c->heartbeat, folder) : NULL;
 
         if (f != NULL && is_owner(c, owner)) {
-            return (struct folder_user){c, f->deleted};
+            return (struct folder_user){c, f->deleted && f->reclaim_term >= owner_term};
         }
         if (f == NULL &&
             (is_named || !c->has_heartbeat || !bytes_equal(c->heartbeat.cluster_id, cluster_id))) {

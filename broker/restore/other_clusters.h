@@ -56,9 +56,10 @@ struct folder_user {
     bool has_deleted; /* the cluster has deleted the topic, but not yet emptied the folder */
 };
 
-/* Finds a folder's cluster. `owner` is the content of the owner file, or null; `cluster_id` is from the manifest. The first choice
- * is the owner, the second a cluster that lists the folder, and the third one with that cluster id. The newest heartbeat breaks a
+/* Finds a folder's cluster. `owner` and `owner_term` are from the owner file, or null and 0; `cluster_id` is from the manifest. The first
+ * choice is the owner, the second a cluster that lists the folder, and the third one with that cluster id. The newest heartbeat breaks a
  * tie. */
 struct folder_user other_clusters_user(const struct other_clusters *o,
                                        const struct remote_folder_record *folder,
-                                       struct bytes owner, struct bytes cluster_id);
+                                       struct bytes owner, int32_t owner_term,
+                                       struct bytes cluster_id);

@@ -30,16 +30,22 @@ static int count_with(const struct cluster_stage *cluster, enum store_access acc
     return count;
 }
 
-/* Starts the snapshots, except that of `absent`, and waits until they know that they are a copy. */
-static struct site *start_snapshots(struct stage *s, int absent)
+static struct site *new_site(struct stage *s, int number)
 {
     static const char *const settings[] = {TIERED_SETTINGS, "weir.remote.heartbeat.interval.ms",
                                            "4000", NULL};
-    struct site *copy = site_new(s->cluster.run, &(struct site_options){.number = 7,
-                                                                        .count = NODES,
-                                                                        .settings = settings,
-                                                                        .bucket = s->model.bucket,
-                                                                        .scratch = &s->scratch});
+
+    return site_new(s->cluster.run, &(struct site_options){.number = number,
+                                                           .count = NODES,
+                                                           .settings = settings,
+                                                           .bucket = s->model.bucket,
+                                                           .scratch = &s->scratch});
+}
+
+/* Starts the snapshots, except that of `absent`, and waits until they know that they are a copy. */
+static struct site *start_snapshots(struct stage *s, int absent)
+{
+    struct site *copy = new_site(s, 7);
 
     for (int i = 0; i < NODES; i++) {
         sim_disk_copy(disk_of(s, i), "/data0", site_disk(copy, i), SITE_DATA);
@@ -155,6 +161,9 @@ SCENARIO(tiering_original_does_not_take_the_store_back_from_a_stopped_copy, SIM_
     const struct command_result r = command_run(&how, "remote list" ORIGINAL);
 
     SCENARIO_CHECK(strstr(r.out, "taken") != NULL, "the topic is not shown as taken: %s", r.out);
+    SCENARIO_CHECK(
+        strstr(command_run(&how, "remote reclaim " TIERED_TOPIC ORIGINAL).err, "--all") != NULL,
+        "the reclaim of one topic gives the original the whole store");
     must_run(s,
              run->seed % 4 < 2 ? "topic delete " TIERED_TOPIC " --yes"
                                : "topic trim " TIERED_TOPIC " --to end --yes",
@@ -179,10 +188,38 @@ SCENARIO(tiering_reclaim_of_a_later_topic_finds_the_running_copy, SIM_FEW_SEEDS)
     WAIT(s, count_with(&copy->stage, STORE_GRANTED) > 0);
     const struct command_result r = command_run(&how, "remote reclaim late" ORIGINAL);
 
-    SCENARIO_CHECK(r.status != 0 && strstr(r.err, "is running") != NULL,
+    SCENARIO_CHECK(r.status != 0 && strstr(r.err, "POLICY_VIOLATION") != NULL,
                    "the original takes the store from a running cluster: %s", r.err);
     check_records_after_restart(s, copy);
     site_free(copy);
+    end(s);
+}
+
+/* The copy is lost before its first heartbeat, so the original keeps the store, and its heartbeat reports the deletion. */
+SCENARIO(tiering_deletion_in_the_original_leaves_a_reclaimed_topic_restorable, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct site *copy = start_snapshots(s, -1);
+    const struct command how = terminal(s);
+
+    must_run(s, "topic create late -c remote.storage.enable=true", "10.0.0.1");
+    must_run(s, "remote reclaim --all --force", copy->addresses);
+    site_free(copy);
+    run_for(s, LONG_WATCH_US);
+    SCENARIO_CHECK(all_have(s, STORE_GRANTED), "the copy has written a heartbeat");
+    must_run(s, "topic delete " TIERED_TOPIC " --yes", "10.0.0.1");
+    run_for(s, LONG_WATCH_US);
+    all_off(s);
+    struct site *spare = new_site(s, 8);
+    int64_t count = 0;
+    struct script_reader reader = {.topic = TIERED_TOPIC, .take = count_record, .context = &count};
+
+    site_power_on(spare, SITE_ALL);
+    WAIT(s, command_run(&how, "remote restore " TIERED_TOPIC " --read-only -b %s", spare->addresses)
+                    .status == 0);
+    script_read_all(spare->client, &reader);
+    SCENARIO_CHECK(count == acked_end(s), "the restore has %" PRId64 " records", count);
+    site_free(spare);
     end(s);
 }
 
