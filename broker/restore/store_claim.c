@@ -3,7 +3,8 @@
  *     read the heartbeat -> if the store looks wrong, list its topics -> decide whose heartbeat it is
  *         own:      grant access, and record the store id
  *         missing:  let the writer write one if a broker is in its place, or else after a watch; likewise after a reclaim
- *         foreign:  watch it; record that this cluster is a copy, or that its metadata is old; pause a copy that has moved
+ *         foreign:  watch it; record that this cluster is a copy, or that its metadata is old; pause a copy that has moved,
+ *                   or a cluster whose folders were reclaimed later
  *
  * A write of a process that has died may arrive late. So one change only prolongs the watch, and it takes several to prove a copy.
  */

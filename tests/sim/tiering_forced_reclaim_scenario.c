@@ -1,6 +1,7 @@
 /* tests/sim/tiering_forced_reclaim_scenario.c: snapshots of a running cluster start in another network, and reclaim the store by force.
  *
  * PROMISES  Once the reclaim has succeeded, the original removes none of the copy's records, and all its nodes lose their access.
+ *           Only a reclaim of its own gives the store back to the original. A node that was only unreachable regains its access.
  */
 #include "tests/sim/tiering_location_stage.h"
 
