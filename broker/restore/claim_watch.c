@@ -19,6 +19,16 @@ bool claim_has_seen_process(const struct core *c, const struct image_broker *b)
            (c->peers != NULL && store_process_of(c, b) == (int64_t)peers_incarnation(c, b->id));
 }
 
+bool claim_is_own(const struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+
+    if (claim->read.processes.len > 0) {
+        return heartbeat_admits(&claim->read, (int64_t)c->node->incarnation);
+    }
+    return claim->is_readable && claim->holds;
+}
+
 uint64_t claim_watch_us(const struct store_claim *claim, int half_intervals)
 {
     int64_t ms = claim->is_readable ? MAX(claim->read.interval_ms, 0)
@@ -210,4 +220,16 @@ void claim_set_access(struct store_claim *claim, enum store_access access)
         claim->waiting_us = MAX(c->now_us, 1u);
     }
     store_access_set(c, access);
+}
+
+void claim_keep_waiting(struct store_claim *claim, uint64_t patience_us)
+{
+    const struct core *c = claim->store.task.core;
+
+    if (store_access(c) != STORE_GRANTED) {
+        claim_set_access(claim,
+                         claim->waiting_us != 0 && c->now_us - claim->waiting_us > patience_us
+                             ? STORE_UNCONFIRMED
+                             : STORE_CHECKING);
+    }
 }

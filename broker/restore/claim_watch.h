@@ -1,4 +1,4 @@
-/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not admit its process. Private to store_claim.c and claim_marks.c.
+/* broker/restore/claim_watch.h: what a node learns from a heartbeat that does not admit its process. Private to the check's files.
  *
  * The functions run on core 0, after the heartbeat was read. They do no I/O.
  */
@@ -11,7 +11,20 @@ enum {
     /* A cluster that may be a copy waits longer, so that an original that restarts meanwhile comes first. */
     WATCH_HALF_INTERVALS = 3,
     OLD_WATCH_HALF_INTERVALS = 8,
+    CLAIM_REPORT_US = 10 * 1000 * 1000, /* the time that a report to the controller may take */
 };
+
+/* Returns the claim of a task that must be at this step. */
+static inline struct store_claim *claim_at(struct task *t, enum claim_step step)
+{
+    struct store_claim *claim = CONTAINER_OF(t, struct store_claim, store.task);
+
+    ASSERT(claim->step == step);
+    return claim;
+}
+
+/* True if the heartbeat admits this process. One without ids is this cluster's if the node has had access. */
+bool claim_is_own(const struct store_claim *claim);
 
 /* True if the broker's registered process is known to belong to this cluster. A copy's metadata names processes of its original. */
 bool claim_has_seen_process(const struct core *c, const struct image_broker *b);
@@ -39,3 +52,5 @@ bool claim_keeps_more(const struct store_claim *claim);
 
 /* Like store_access_set(), and also updates claim->waiting_us. */
 void claim_set_access(struct store_claim *claim, enum store_access access);
+/* Sets STORE_CHECKING, or STORE_UNCONFIRMED after `patience_us`. Does not withdraw access that was granted. */
+void claim_keep_waiting(struct store_claim *claim, uint64_t patience_us);

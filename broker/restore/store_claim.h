@@ -16,7 +16,8 @@
  * CONFIRM   A reclaim, or the removal of a copy's mark, confirms the location of the nodes that are running then. It confirms no later copy.
  * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
  * FENCE     A cluster takes over no heartbeat that shows a later reclaim of its folders. It reads that only after an interval, so a
- *           copy's reclaim also puts its term into the owner files, which every deletion reads first (broker/tiering/remote_job.c).
+ *           reclaim also puts its term into the owner files, which every change of a folder reads first (broker/tiering/remote_job.c).
+ *           A change of the backup or of the snapshots reads the heartbeat first (broker/tiering/store_fence.h).
  * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
  *           store with neither that id nor one of the cluster's folders is the wrong store.
  * OLD       If the heartbeat shows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
@@ -72,6 +73,7 @@ struct store_claim {
     /* Private. */
     enum claim_step step;
     task_step *done;
+    void (*decide)(struct store_claim *claim);
     bool has_registered; /* as of the previous image, so that later changes are not replayed ones */
     bool is_readable;
     bool is_store_copied; /* the heartbeat is a copied file, so no original writes here */
