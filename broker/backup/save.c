@@ -5,6 +5,7 @@
 #include "broker/backup/writer.h"
 
 #include "broker/backup/expiry.h"
+#include "broker/tiering/store_fence.h"
 
 enum { EXTRA_PAGES = 32 };
 
@@ -49,9 +50,9 @@ void backup_save_head(struct task *t, task_step *next)
     s->object = backup_new_object(s);
     c->keep_ms = image_backup(t->core->image).keep_ms;
     c->is_enabled = s->update.state == BACKUP_ENABLED;
-    store_task_put(t, backup_key(t->arena, bytes_of(c->name), BACKUP_HEADS, s->object),
-                   backup_head_encode(c, s->object.id, image_cluster_id(t->core->image), t->arena),
-                   head_written);
+    store_fence_put(t, backup_key(t->arena, bytes_of(c->name), BACKUP_HEADS, s->object),
+                    backup_head_encode(c, s->object.id, image_cluster_id(t->core->image), t->arena),
+                    head_written);
 }
 
 static bool page_fails(struct task *t)

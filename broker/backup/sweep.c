@@ -16,6 +16,7 @@
 #include "broker/backup/expiry.h"
 #include "broker/config/config.h"
 #include "broker/image/backup_restore.h"
+#include "broker/tiering/store_fence.h"
 #include "storage/store.h"
 
 #include <stdlib.h>
@@ -175,7 +176,7 @@ static void delete_some(struct task *t)
     if (count == 0) {
         w->done(t);
     } else {
-        store_task_delete(t, &w->garbage.at[w->deleted - count], (uint32_t)count, delete_some);
+        store_fence_delete(t, &w->garbage.at[w->deleted - count], (uint32_t)count, delete_some);
     }
 }
 

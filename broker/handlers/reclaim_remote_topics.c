@@ -2,7 +2,8 @@
  *
  * FLOW  Read the heartbeats and the owner files, watch the heartbeats of the clusters that would lose a folder, write the owner files,
  *       and let the controller record a new term. Each leader then compares its partition with the bucket. Every step can be repeated.
- * TERM  A cluster without valid access may share its id with the one that has it. Its owner files get the new term, which fences the other.
+ * TERM  A copy has its original's id, so the owner files get the new term, which fences the other of the two. A cluster with access
+ *       would fence itself until the term is recorded, so it writes the files a second time afterwards.
  */
 #include "schema/reclaim_remote_topics.h"
 #include "broker/handlers/handler.h"
@@ -24,8 +25,10 @@ struct reclaim {
     struct bytes own_name;
     int32_t at;
     int32_t owner_term; /* the highest term in the owner files */
-    bool
-        is_outranked; /* an owner file or the heartbeat shows that this node's access is outdated */
+    /* An owner file or the heartbeat shows that this node's access is outdated. */
+    bool is_outranked;
+    bool is_recorded; /* the controller has the new term */
+    bool lacks_term;  /* an owner file was written without it */
     struct remote_key key;
     char owner[REMOTE_OWNER_FILE_BYTES_MAX + 1];
 };
@@ -194,7 +197,8 @@ static void owner_read(struct task *t)
     if (has_ended(t)) {
         return;
     }
-    r->is_outranked |= r->reader.owner_term > folder->reclaim_term;
+    r->is_outranked |=
+        is_taken && cluster_is_owner(r->rq->image, folder->owner_id, r->reader.owner);
     r->owner_term = MAX(r->owner_term, r->reader.owner_term);
     r->change.reclaim_term = MAX(r->change.reclaim_term, r->owner_term);
     const struct bytes backup = other_clusters_backing_up(&r->reader.clusters, folder, BYTES_NULL);
@@ -232,7 +236,7 @@ static void watched(struct task *t)
     for (int32_t i = 0; i < all->count; i++) {
         /* After an earlier reclaim, the watch may read the new heartbeat before this node's own check does. */
         const bool has_own_name = bytes_equal(all->at[i].name, r->own_name);
-        const bool is_self = has_own_name && (has_valid_access(r) || all->at[i].lists_this_node);
+        const bool is_self = has_own_name && (has_valid_access(r) || all->at[i].admits_this_node);
 
         if (all->at[i].is_running && !is_self) {
             respond(r, KAFKA_POLICY_VIOLATION,
@@ -255,15 +259,18 @@ static void write_owners(struct task *t)
         return;
     }
     if (r->at-- > 0) {
-        /* The controller records at least the new term. A cluster with access must not outrank itself until then. */
-        const int32_t term = has_valid_access(r)
-                                 ? MIN(r->owner_term, current_folder(r)->reclaim_term)
-                                 : MIN(r->change.reclaim_term, INT32_MAX - 1) + 1;
+        const bool is_early = !r->is_recorded && has_valid_access(r);
+        /* The controller records at least the new term. */
+        const int32_t term = is_early ? MIN(r->owner_term, current_folder(r)->reclaim_term)
+                                      : MIN(r->change.reclaim_term, INT32_MAX - 1) + 1;
 
+        r->lacks_term |= is_early;
         remote_owner_key(current_folder(r), &r->key);
         store_task_put(t, remote_key_view(&r->key),
                        remote_owner_text_with_term(r->change.owner_id, term, r->owner),
                        write_owners);
+    } else if (r->is_recorded) {
+        respond(r, KAFKA_NONE, BYTES_NULL);
     } else {
         task_call(t,
                   (struct task_call){.to = task_controller(),
@@ -274,9 +281,26 @@ static void write_owners(struct task *t)
     }
 }
 
+/* Older releases take a file with a term for another cluster's, so only --force writes it while they may run. Without heartbeats, a
+ * backup has access at once, and the term would keep it from continuing after the uploaded records. */
+static bool may_add_term(const struct reclaim *r)
+{
+    return store_has_heartbeats(r->rq->core) &&
+           (image_allows(r->rq->image, FEATURE_LEVEL_8) || r->in->ignores_heartbeat);
+}
+
 static void recorded(struct task *t)
 {
-    if (!has_ended(t)) {
-        respond(reclaim_of(t), reclaim_of(t)->changed.error_code, BYTES_NULL);
+    struct reclaim *r = reclaim_of(t);
+
+    if (has_ended(t)) {
+        return;
+    }
+    if (r->changed.error_code == KAFKA_NONE && r->lacks_term && may_add_term(r)) {
+        r->is_recorded = true;
+        r->at = r->out->topics.len;
+        write_owners(t);
+    } else {
+        respond(r, r->changed.error_code, BYTES_NULL);
     }
 }

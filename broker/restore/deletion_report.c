@@ -6,6 +6,7 @@
 
 #include "broker/image/remote_folders.h"
 #include "broker/tiering/cluster_files.h"
+#include "broker/tiering/store_fence.h"
 #include "schema/apis.h"
 
 enum { WRITE_INTERVAL_MS = 500 }; /* some stores limit how often one key may be written */
@@ -105,7 +106,7 @@ static void listed(struct task *t)
         }
     }
     if (count > 0) {
-        store_task_delete(t, keys, count, r->done);
+        store_fence_delete(t, keys, count, r->done);
     } else {
         r->done(t);
     }

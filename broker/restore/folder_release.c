@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "broker/image/image_records.h"
+#include "broker/tiering/store_fence.h"
 #include "broker/tiering/tiering.h"
 
 static struct folder_release *release_of(struct task *t)
@@ -82,8 +83,8 @@ static void release_next(struct task *t)
                 "the objects of a deleted topic go back to a running cluster that has the topic",
                 "topic=%.*s cluster=%.*s", BYTES_ARG(folder->topic_name), BYTES_ARG(user->name));
             remote_owner_key(folder, &r->key);
-            store_task_put(t, remote_key_view(&r->key),
-                           remote_owner_text(cluster_name_id(user->name), r->owner), given_back);
+            store_fence_put(t, remote_key_view(&r->key),
+                            remote_owner_text(cluster_name_id(user->name), r->owner), given_back);
             return;
         }
         tiering_purge_allow(t->core, folder);

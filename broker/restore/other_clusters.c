@@ -226,7 +226,7 @@ static void watched_read(struct task *t)
         t->err == OK &&
         cluster_file_read(o->store.content, t->arena, &cluster_heartbeat_message, &now) == OK &&
         now.written_ms != c->heartbeat.written_ms;
-    c->lists_this_node =
+    c->admits_this_node =
         c->is_running && heartbeat_admits(&now, (int64_t)t->core->node->incarnation);
     t->err = OK;
     log_debug("watching another cluster's heartbeat", "cluster=%.*s has_changed=%d",

@@ -10,9 +10,9 @@ struct other_cluster {
     struct bytes name;
     bool has_heartbeat; /* false if the heartbeat is missing or corrupt */
     struct cluster_heartbeat heartbeat;
-    bool is_watched;      /* set by the caller of other_clusters_watch() */
-    bool is_running;      /* the result of other_clusters_watch() */
-    bool lists_this_node; /* likewise: the new heartbeat of a running cluster lists this process */
+    bool is_watched;       /* set by the caller of other_clusters_watch() */
+    bool is_running;       /* the result of other_clusters_watch() */
+    bool admits_this_node; /* likewise: a running cluster's new heartbeat admits this process */
 };
 
 struct other_clusters {

@@ -3,12 +3,13 @@
  *
  * A series is one kind of snapshot: metadata or group offsets. A generation is one snapshot of a series.
  * When the last tiered topic is gone, a run empties the cluster's folder. A deposed writer needs no fencing: it can only add a slightly
- * older snapshot, and never deletes one of the newest.
+ * older snapshot, and never deletes one of the newest. A cluster that has lost the store to a copy is fenced (store_fence.h).
  */
 #include "broker/restore/cluster_cycles.h"
 
 #include "broker/backup/backup.h"
 #include "broker/restore/backup_records.h"
+#include "broker/tiering/store_fence.h"
 
 enum {
     GENERATIONS = 3,
@@ -120,8 +121,8 @@ static void write_if_changed(struct cluster_backup *b, enum backup_series series
         return;
     }
     b->written_ms = MAX(b->written_ms + 1, b->core->wall_ms);
-    store_task_put(t, cluster_backup_key(t->arena, b->name, series, b->written_ms), file,
-                   backup_written);
+    store_fence_put(t, cluster_backup_key(t->arena, b->name, series, b->written_ms), file,
+                    backup_written);
 }
 
 static void backup_written(struct task *t)
@@ -173,7 +174,7 @@ static void delete_old(struct task *t)
     b->purge =
         keys == NULL || count == OBJECT_DELETE_KEYS_MAX ? 0 : b->purge; /* the next run continues */
     if (count > 0) {
-        store_task_delete(t, keys, count, series_done);
+        store_fence_delete(t, keys, count, series_done);
     } else {
         series_done(t);
     }
@@ -183,6 +184,10 @@ static void series_done(struct task *t)
 {
     struct cluster_backup *b = cycle_owner(t);
 
+    if (t->err == ERR_NOT_LEADER && !cycles_use_store(b->image)) {
+        t->err =
+            OK; /* the folder is a copy's now, and no further check would withdraw the access */
+    }
     if (t->err == OK && b->series == BACKUP_METADATA) {
         arena_reset(t->arena); /* each series may use the whole arena */
         b->name = cluster_own_name(b->image, t->arena);

@@ -80,7 +80,7 @@ enum {
 /* The owner file holds remote_folder_record.owner_id. A folder without the file belongs to the cluster that created it. */
 void remote_owner_key(const struct remote_folder_record *r, struct remote_key *out);
 struct bytes remote_owner_text(int64_t owner_id, char room[REMOTE_OWNER_BYTES + 1]);
-/* A copy has its original's id, so its reclaim adds a second line with the reclaim term. A term of 0 adds none. */
+/* A copy has its original's id, so a reclaim adds a second line with the reclaim term. A term of 0 adds none. */
 struct bytes remote_owner_text_with_term(int64_t owner_id, int32_t term,
                                          char room[REMOTE_OWNER_FILE_BYTES_MAX + 1]);
 /* Returns the term in the content of an owner file, and removes its line from `text`. Returns 0 if there is no such line. */

@@ -12,6 +12,15 @@
 /* The entry is valid only during the call. */
 typedef void store_visit(struct task *t, const struct object_entry *entry);
 
+/* A PUT, or with `keys` a DELETE, that waits for a read of the heartbeat (store_fence.h). */
+struct store_change {
+    struct bytes key, content;
+    const struct bytes *keys;
+    uint32_t key_count;
+    int reads;
+    task_step *next;
+};
+
 struct store_task {
     struct task task;
     struct bytes content; /* the result of store_task_get(); valid until the next download */
@@ -29,6 +38,7 @@ struct store_task {
     struct bytes slice;
     uint32_t entry_room;
     bool is_range;
+    struct store_change fenced;
 };
 
 static inline struct store_task *store_task_of(struct task *t)

@@ -2,13 +2,18 @@
  *
  * PROMISES  Once the reclaim has succeeded, the original removes none of the copy's records, and all its nodes lose their access.
  *           Only a reclaim of its own gives the store back to the original. A node that was only unreachable regains its access.
+ *           Once the copy has access, the original changes neither the backup nor the cluster's snapshots.
  */
 #include "tests/sim/tiering_location_stage.h"
 
 #include "tests/sim/script_records.h"
 #include "tests/sim/site.h"
 
-enum { NODES = 3 };
+enum {
+    NODES = 3,
+    RECLAIMS = 6,
+    PURGE_REQUESTS_MAX = 40 /* a purge that is fenced waits for ever */
+};
 #define SKIPPED_IDS_MIN (INT64_C(1) << 40) /* see id_skip.c; a restart leaves a smaller gap */
 
 static void must_run(struct stage *s, const char *command, const char *brokers)
@@ -43,8 +48,7 @@ static struct site *new_site(struct stage *s, int number)
                                                            .scratch = &s->scratch});
 }
 
-/* Starts the snapshots, except that of `absent`, and waits until they know that they are a copy. */
-static struct site *start_snapshots(struct stage *s, int absent)
+static struct site *take_snapshots(struct stage *s)
 {
     struct site *copy = new_site(s, 7);
 
@@ -53,6 +57,16 @@ static struct site *start_snapshots(struct stage *s, int absent)
         for (int k = 0; k < NODES; k++) {
             sim_net_cut_both(s->cluster.brokers[k].machine, copy->stage.brokers[i].machine);
         }
+    }
+    return copy;
+}
+
+/* Starts the snapshots, except that of `absent`, and waits until they know that they are a copy. */
+static struct site *start_snapshots(struct stage *s, int absent)
+{
+    struct site *copy = take_snapshots(s);
+
+    for (int i = 0; i < NODES; i++) {
         if (i != absent) {
             site_power_on(copy, i);
         }
@@ -121,6 +135,113 @@ SCENARIO(tiering_forced_reclaim_fences_the_original_at_once, SIM_FEW_SEEDS)
     run_for(s, 2 * LONG_WATCH_US);
     check_records_after_restart(s, copy);
     site_free(copy);
+    end(s);
+}
+
+static void cut_off_original(struct stage *s, bool is_cut_off)
+{
+    for (int i = 0; i < NODES; i++) {
+        bucket_cut_off(s->model.bucket, s->cluster.brokers[i].machine, is_cut_off);
+    }
+}
+
+/* The copy has replaced its original, which was only cut off from the store. So both have access when the copy reclaims. */
+SCENARIO(tiering_reclaim_by_a_copy_with_access_fences_the_original, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct site *copy = take_snapshots(s);
+    const struct command how = terminal(s);
+
+    cut_off_original(s, true);
+    for (int i = 0; i < NODES; i++) {
+        const struct command offline = {.machine = copy->stage.brokers[i].machine,
+                                        .arena = how.arena};
+
+        (void)sim_node_restart(offline.machine);
+        SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d " SITE_DATA).status == 0,
+                       "the directory is not restored");
+        sim_node_power_off(offline.machine);
+    }
+    site_power_on(copy, SITE_ALL);
+    WAIT(s, count_with(&copy->stage, STORE_GRANTED) == NODES);
+    (void)command_run(&how,
+                      run->seed % 2 ? "topic trim %s --to end --yes" ORIGINAL
+                                    : "topic delete %s --yes" ORIGINAL,
+                      TIERED_TOPIC);
+    must_run(s, run->seed % 4 < 2 ? "remote reclaim --all" : "remote reclaim " TIERED_TOPIC,
+             copy->addresses);
+    site_power_off(copy, SITE_ALL); /* before its heartbeat shows the reclaim */
+    cut_off_original(s, false);
+    run_for(s, 2 * LONG_WATCH_US);
+    check_records_after_restart(s, copy);
+    site_free(copy);
+    end(s);
+}
+
+/* Jobs that began before the reclaim read the owner file with the new term. */
+SCENARIO(tiering_reclaim_does_not_fence_its_own_cluster, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    const struct command how = terminal(s);
+
+    alter(s, SETTINGS("weir.remote.lag.max.ms", "0"));
+    for (int i = 0; i < RECLAIMS; i++) {
+        /* Only the requests that begin now are slow. */
+        bucket_faults_set(s->model.bucket, (struct bucket_faults){.latency_us_min = 700 * 1000,
+                                                                  .latency_us_max = 900 * 1000});
+        write_batches(s, 1);
+        run_for(s, (uint64_t)i * STEP_US);
+        bucket_faults_set(s->model.bucket, BUCKET_CALM);
+        SCENARIO_CHECK(command_run(&how, "remote reclaim " TIERED_TOPIC ORIGINAL).status == 0,
+                       "the reclaim fails");
+        archive(s, 1);
+    }
+    converge(s);
+    end(s);
+}
+
+/* A new pack or page of the backup is harmless until a head names it. */
+static void count_change(void *context, struct bytes key, struct bytes content)
+{
+    *(int *)context += content.at == NULL || memmem(key.at, key.len, "/data/", 6) == NULL;
+}
+
+/* The original reads its heartbeat so rarely that it keeps its access. The copy is off, so each change is the original's. */
+SCENARIO(tiering_original_spares_the_backup_and_snapshots_after_a_reclaim, SIM_FEW_SEEDS)
+{
+    static const char *const misuses[][2] = {
+        {"backup disable", "backup purge --all --yes"},
+        {"topic delete plain --yes", "backup purge plain --yes"},
+        {"quota set --user ann consumer_byte_rate=100000", "topic create other"},
+        {"topic delete " TIERED_TOPIC " --yes", "topic create other"}};
+    const size_t kind = run->seed % COUNT_OF(misuses);
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct command how = terminal(s);
+    int changes = 0;
+
+    all_off(s);
+    for (int i = 0; i < NODES; i++) {
+        cluster_stage_configure(&s->cluster, i, "weir.remote.heartbeat.interval.ms", "600000");
+    }
+    all_on(s);
+    WAIT(s, all_have(s, STORE_GRANTED));
+    must_run(s, "topic create plain", "10.0.0.1");
+    must_run(s, kind < 2 ? "backup enable" : "topic list", "10.0.0.1");
+    run_for(s, LONG_WATCH_US);
+    struct site *copy = take_snapshots(s);
+
+    site_power_on(copy, SITE_ALL);
+    WAIT(s, command_run(&how, "remote reclaim --all --force -b %s", copy->addresses).status == 0);
+    WAIT(s, count_with(&copy->stage, STORE_GRANTED) == NODES);
+    site_free(copy);
+    run_for(s, SECOND_US);
+    bucket_watch(s->model.bucket, count_change, &changes);
+    must_run(s, misuses[kind][0], "10.0.0.1");
+    how.dies_at = PURGE_REQUESTS_MAX;
+    (void)command_run(&how, "%s" ORIGINAL, misuses[kind][1]);
+    run_for(s, 3 * LONG_WATCH_US);
+    SCENARIO_CHECK(changes == 0, "the original has changed %d objects", changes);
+    bucket_watch(s->model.bucket, NULL, NULL);
     end(s);
 }
 

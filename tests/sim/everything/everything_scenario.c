@@ -175,6 +175,7 @@ SCENARIO(everything_at_once_keeps_its_promises_and_converges, SIM_WITH_NET_ERROR
         converge(w);
     }
     sim_after_each(w->sim, NULL, NULL);
+    WORLD_CALL(w, finish);
     while (w->drawn_count > 0) { /* freeing runs the simulation, which must not call a freed part */
         const struct drawn_part *last = &w->drawn[--w->drawn_count];
 

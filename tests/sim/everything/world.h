@@ -58,6 +58,8 @@ struct part {
     uint32_t (*pending_seconds)(const void *state);
     /* Compares everything with its model, once all parts have converged. It may be called again after a blackout. */
     void (*verify)(struct world *w, void *state);
+    /* The last step, after all other checks. It may break what the models expect. */
+    void (*finish)(struct world *w, void *state);
     void (*free)(struct world *w, void *state);
 };
 
