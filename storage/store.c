@@ -299,13 +299,16 @@ void store_commit(struct store *s, uint64_t now_us)
 
 uint64_t store_deadline_us(const struct store *s)
 {
-    uint64_t at = MIN(s->idle_us == 0 ? UINT64_MAX : s->idle_us, reserve_deadline_us(s));
+    const uint64_t deadlines[] = {reserve_deadline_us(s),    removal_deadline_us(s),
+                                  compaction_deadline_us(s), erasure_deadline_us(s),
+                                  scrub_deadline_us(s),      bypass_deadline_us(s),
+                                  held_space_deadline_us(s), deferred_deadline_us(s),
+                                  loads_deadline_us(s),      spill_deadline_us(s)};
+    uint64_t at = s->idle_us == 0 ? UINT64_MAX : s->idle_us;
 
-    at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
-    at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
-    at = MIN(at, MIN(bypass_deadline_us(s), held_space_deadline_us(s)));
-    at = MIN(at, MIN(deferred_deadline_us(s), loads_deadline_us(s)));
-    at = MIN(at, spill_deadline_us(s));
+    for (size_t i = 0; i < COUNT_OF(deadlines); i++) {
+        at = MIN(at, deadlines[i]);
+    }
     at = s->no_memory_until_us == 0 ? at : MIN(at, s->no_memory_until_us);
     at = MIN(at, MAX(s->journal.due_us, s->now_us));
     if (s->gathering || journal_has_news(&s->journal) ||

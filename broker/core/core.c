@@ -311,7 +311,9 @@ static uint64_t next_deadline_us(const struct core *c)
     uint64_t next = timer_wheel_next_us(&c->timers);
 
     core_for_each_store (c, s) {
-        next = MIN(next, store_deadline_us(s));
+        const uint64_t store_us = store_deadline_us(s);
+
+        next = MIN(next, store_us);
     }
     if (c->mailbox_full) {
         next = MIN(next, c->now_us + MAILBOX_RETRY_US);

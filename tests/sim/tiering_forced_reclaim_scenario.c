@@ -178,7 +178,7 @@ SCENARIO(tiering_reclaim_by_a_copy_with_access_fences_the_original, SIM_FEW_SEED
     end(s);
 }
 
-/* Jobs that began before the reclaim read the owner file with the new term. */
+/* Jobs that began before the reclaim may read the owner file with the new term. */
 SCENARIO(tiering_reclaim_does_not_fence_its_own_cluster, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, NODES);
