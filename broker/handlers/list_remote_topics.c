@@ -67,6 +67,16 @@ static bool is_visible(struct listing *l, struct bytes name)
     return may_describe;
 }
 
+/* A cluster that does not own the objects deletes a topic only from itself. */
+static bool is_deleted_here(const struct listing *l)
+{
+    const struct image *image = l->rq->image;
+    const struct remote_folder_record *own = folder_deleted_here(image, &l->reader.folder);
+
+    return own != NULL && remote_folder_is_owned(image, own) &&
+           !folder_reader_is_taken(&l->reader, image, own);
+}
+
 static struct list_remote_topics_response_topic describe(struct listing *l)
 {
     const struct folder_reader *r = &l->reader;
@@ -94,7 +104,7 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
     } else if (own != NULL) {
         out.state = restored != NULL ? BYTES("restored") : BYTES("local");
         out.cluster = restored != NULL ? restored->source : BYTES("");
-    } else if (user.has_deleted || folder_is_deleted_here(l->rq->image, &r->folder)) {
+    } else if (user.has_deleted || is_deleted_here(l)) {
         out.state = BYTES("deleted");
     } else if (other_cluster_alive_ms(user.cluster, t->core->wall_ms) > 0) {
         out.state = BYTES("in-use");

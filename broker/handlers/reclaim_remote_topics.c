@@ -15,6 +15,8 @@
 #include "broker/tiering/store_access.h"
 #include "schema/alter_remote_folders.h"
 
+enum { IMAGE_POLL_US = 20 * US_PER_MS };
+
 struct reclaim {
     struct folder_reader reader;
     struct request *rq;
@@ -27,8 +29,7 @@ struct reclaim {
     int32_t owner_term; /* the highest term in the owner files */
     /* An owner file or the heartbeat shows that this node's access is outdated. */
     bool is_outranked;
-    bool is_recorded; /* the controller has the new term */
-    bool lacks_term;  /* an owner file was written without it */
+    bool lacks_term; /* an owner file was written without the new term */
     struct remote_key key;
     char owner[REMOTE_OWNER_FILE_BYTES_MAX + 1];
 };
@@ -95,7 +96,7 @@ static bool choose_topics(struct reclaim *r)
         }
     }
     if (r->out->topics.len == 0 && image_backup(rq->image).state != BACKUP_OFF &&
-        (image_backup(rq->image).is_copy || store_access(rq->core) == STORE_MOVED_COPY)) {
+        (image_backup(rq->image).is_copy || store_may_be_of_original(rq->core))) {
         r->out->error_code = KAFKA_POLICY_VIOLATION;
         r->out->error_message = arena_format(
             rq->arena, "This copy has no tiered topics. If the original is gone, %s.",
@@ -107,7 +108,7 @@ static bool choose_topics(struct reclaim *r)
     return !rq->arena->exhausted;
 }
 
-static task_step clusters_read, owner_read, watched, write_owners, recorded;
+static task_step clusters_read, owner_read, watched, write_owners, recorded, add_terms;
 static void read_owners(struct reclaim *r);
 
 void handle_reclaim_remote_topics(struct request *rq,
@@ -251,6 +252,33 @@ static void watched(struct task *t)
     write_owners(t);
 }
 
+/* Moves to the previous topic that has not been deleted since the request came. Returns its current record, or NULL at the end. */
+static const struct remote_folder_record *next_live_folder(struct reclaim *r)
+{
+    while (r->at-- > 0) {
+        const struct remote_folder_record *now =
+            image_record_find(r->rq->core->image, RECORDS_REMOTE_FOLDER, current_folder(r));
+
+        if (now != NULL && !now->deleted) {
+            return now;
+        }
+    }
+    return NULL;
+}
+
+/* The controller records at least this term. */
+static int32_t new_term(const struct reclaim *r)
+{
+    return MIN(r->change.reclaim_term, INT32_MAX - 1) + 1;
+}
+
+static void put_owner(struct reclaim *r, int32_t term, task_step *next)
+{
+    remote_owner_key(current_folder(r), &r->key);
+    store_task_put(&r->reader.clusters.store.task, remote_key_view(&r->key),
+                   remote_owner_text_with_term(r->change.owner_id, term, r->owner), next);
+}
+
 static void write_owners(struct task *t)
 {
     struct reclaim *r = reclaim_of(t);
@@ -258,37 +286,22 @@ static void write_owners(struct task *t)
     if (has_ended(t)) {
         return;
     }
-    if (r->at-- > 0) {
-        const bool is_early = !r->is_recorded && has_valid_access(r);
-        /* The controller records at least the new term. */
-        const int32_t term = is_early ? MIN(r->owner_term, current_folder(r)->reclaim_term)
-                                      : MIN(r->change.reclaim_term, INT32_MAX - 1) + 1;
-
-        r->lacks_term |= is_early;
-        remote_owner_key(current_folder(r), &r->key);
-        store_task_put(t, remote_key_view(&r->key),
-                       remote_owner_text_with_term(r->change.owner_id, term, r->owner),
-                       write_owners);
-    } else if (r->is_recorded) {
-        respond(r, KAFKA_NONE, BYTES_NULL);
-    } else {
+    if (next_live_folder(r) == NULL) {
         task_call(t,
                   (struct task_call){.to = task_controller(),
                                      .api = API_ALTER_REMOTE_FOLDERS,
                                      .in = &r->change,
                                      .out = &r->changed},
                   recorded);
+    } else if (has_valid_access(r)) {
+        r->lacks_term = true;
+        put_owner(r, MIN(r->owner_term, current_folder(r)->reclaim_term), write_owners);
+    } else {
+        put_owner(r, new_term(r), write_owners);
     }
 }
 
-/* Older releases take a file with a term for another cluster's, so only --force writes it while they may run. Without heartbeats, a
- * backup has access at once, and the term would keep it from continuing after the uploaded records. */
-static bool may_add_term(const struct reclaim *r)
-{
-    return store_has_heartbeats(r->rq->core) &&
-           (image_allows(r->rq->image, FEATURE_LEVEL_8) || r->in->ignores_heartbeat);
-}
-
+/* Without heartbeats, copies are not told apart, and a term would only fence this cluster's older backups. */
 static void recorded(struct task *t)
 {
     struct reclaim *r = reclaim_of(t);
@@ -296,11 +309,30 @@ static void recorded(struct task *t)
     if (has_ended(t)) {
         return;
     }
-    if (r->changed.error_code == KAFKA_NONE && r->lacks_term && may_add_term(r)) {
-        r->is_recorded = true;
+    if (r->changed.error_code == KAFKA_NONE && r->lacks_term && store_has_heartbeats(t->core)) {
         r->at = r->out->topics.len;
-        write_owners(t);
+        add_terms(t);
     } else {
         respond(r, r->changed.error_code, BYTES_NULL);
+    }
+}
+
+/* A topic that was deleted before the controller came to it has kept its old term. So the image must show the new one first. */
+static void add_terms(struct task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+
+    if (has_ended(t)) {
+        return;
+    }
+    const struct remote_folder_record *folder = next_live_folder(r);
+
+    if (folder == NULL) {
+        respond(r, KAFKA_NONE, BYTES_NULL);
+    } else if (folder->reclaim_term < new_term(r)) {
+        r->at++;
+        task_sleep(t, IMAGE_POLL_US, add_terms);
+    } else {
+        put_owner(r, folder->reclaim_term, add_terms);
     }
 }

@@ -310,7 +310,7 @@ static void folder_read(struct task *t)
         return;
     }
     if (user.has_deleted || bytes_equal(r->reader.owner, REMOTE_OWNER_NOBODY) ||
-        folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
+        folder_deleted_here(r->rq->image, &r->reader.folder) != NULL) {
         respond(r, KAFKA_POLICY_VIOLATION,
                 BYTES("The topic was deleted, or its tiering was disabled."));
         return;

@@ -212,7 +212,8 @@ static void manifest_read(struct task *t)
     r->done(t);
 }
 
-bool folder_is_deleted_here(const struct image *image, const struct remote_folder_record *folder)
+const struct remote_folder_record *folder_deleted_here(const struct image *image,
+                                                       const struct remote_folder_record *folder)
 {
     const struct remote_folder_record probe = {.topic_id = folder->topic_id};
 
@@ -221,8 +222,8 @@ bool folder_is_deleted_here(const struct image *image, const struct remote_folde
         const struct remote_folder_record *own = image_record_at(image, RECORDS_REMOTE_FOLDER, i);
 
         if (!uuid_equal(own->topic_id, folder->topic_id) || own->folder_id == folder->folder_id) {
-            return uuid_equal(own->topic_id, folder->topic_id) && own->deleted;
+            return uuid_equal(own->topic_id, folder->topic_id) && own->deleted ? own : NULL;
         }
     }
-    return false;
+    return NULL;
 }

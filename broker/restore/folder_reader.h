@@ -59,5 +59,6 @@ void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_e
                         task_step *done);
 /* Is the topic's name in r->folder certain to be complete? */
 bool folder_reader_has_whole_name(const struct folder_reader *r);
-/* Has this cluster deleted the folder's topic, and not yet emptied the folder? */
-bool folder_is_deleted_here(const struct image *image, const struct remote_folder_record *folder);
+/* Returns the folder's record if this cluster has deleted its topic and not yet emptied it, and otherwise NULL. */
+const struct remote_folder_record *folder_deleted_here(const struct image *image,
+                                                       const struct remote_folder_record *folder);

@@ -225,9 +225,10 @@ static void owner_read(struct remote_job *j)
     struct bytes text = {j->owner_text, j->request.err == OK ? j->request.get.got : 0};
     const uint64_t hash = bytes_hash(text, 0);
     const int32_t term = remote_owner_take_term(&text);
-    /* A node without access changes nothing. It may be a backup, whose partitions must continue after the uploaded records. */
-    const bool is_outranked =
-        store_access(j->core) == STORE_GRANTED && term > j->folder->reclaim_term;
+    /* The term forbids only changes. A node without access makes none. */
+    const bool is_outranked = j->owner_use != OWNER_FOR_IMPORT &&
+                              store_access(j->core) == STORE_GRANTED &&
+                              term > j->folder->reclaim_term;
     const bool differs = j->request.err == OK &&
                          (is_outranked || !cluster_is_owner(j->image, j->folder->owner_id, text));
 
@@ -243,17 +244,17 @@ static void owner_read(struct remote_job *j)
     }
     j->is_foreign = differs;
     j->has_owner_file = j->request.err == OK;
-    if (j->is_foreign && j->needs_ownership) {
+    if (j->is_foreign && j->owner_use != OWNER_FOR_CALLER) {
         remote_job_fail(j, REMOTE_FOLDER_TAKEN);
     } else {
         j->after_owner(j);
     }
 }
 
-static void get_owner(struct remote_job *j, remote_step *next, bool needs_ownership)
+static void get_owner(struct remote_job *j, remote_step *next, enum remote_owner_use use)
 {
     j->after_owner = next;
-    j->needs_ownership = needs_ownership;
+    j->owner_use = use;
     j->owner_reads = j->owner_matches = 0;
     remote_owner_key(j->folder, &j->key);
     j->request = (struct object_request){
@@ -263,12 +264,17 @@ static void get_owner(struct remote_job *j, remote_step *next, bool needs_owners
 
 void remote_job_read_owner(struct remote_job *j, remote_step *next)
 {
-    get_owner(j, next, false);
+    get_owner(j, next, OWNER_FOR_CALLER);
 }
 
 void remote_job_check_owner(struct remote_job *j, remote_step *next)
 {
-    get_owner(j, next, true);
+    get_owner(j, next, OWNER_FOR_CHANGE);
+}
+
+void remote_job_check_owner_id(struct remote_job *j, remote_step *next)
+{
+    get_owner(j, next, OWNER_FOR_IMPORT);
 }
 
 /* ---- the heartbeat ---- */

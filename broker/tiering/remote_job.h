@@ -59,7 +59,7 @@ struct remote_job {
     /* Private. */
     struct list_link link;
     remote_step *next;
-    bool needs_ownership;
+    enum remote_owner_use { OWNER_FOR_CALLER, OWNER_FOR_CHANGE, OWNER_FOR_IMPORT } owner_use;
     remote_step *after_owner, *after_backup;
     uint8_t owner_text[REMOTE_OWNER_FILE_BYTES_MAX + 1];
     uint64_t owner_hash; /* the hash of the owner file's content at the last read */
@@ -96,6 +96,8 @@ struct remote_name remote_job_listed(const struct remote_job *j, uint32_t i);
 void remote_job_read_owner(struct remote_job *j, remote_step *next);
 /* Like remote_job_read_owner(), but the job fails if the folder belongs to another cluster. */
 void remote_job_check_owner(struct remote_job *j, remote_step *next);
+/* Like remote_job_check_owner(), but accepts a later reclaim. A backup from before it must still continue after the uploaded records. */
+void remote_job_check_owner_id(struct remote_job *j, remote_step *next);
 
 /* Looks for the cluster's heartbeat, which shows that this is the right store. Calls `next` with j->request.err OK or ERR_NOT_FOUND; at
  * once if heartbeats are off. Overwrites j->key. */

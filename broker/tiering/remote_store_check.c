@@ -64,7 +64,7 @@ static void listed(struct remote_job *j)
         }
     }
     if (s->comparison.has_newer) {
-        remote_job_check_owner(j, import);
+        remote_job_check_owner_id(j, import);
     } else if (j->after.len > 0 && !(s->comparison.is_whole && s->comparison.has_own)) {
         remote_job_list(j, 0, listed);
     } else if (s->comparison.has_own) {

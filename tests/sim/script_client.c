@@ -170,6 +170,17 @@ static bool decode(struct script_client *c, int16_t api, struct bytes body, void
     return body.at != NULL;
 }
 
+void script_post(struct script_client *c, int broker, int16_t api, const void *request)
+{
+    (void)exchange(c, broker, encode(c, api, request, 0));
+}
+
+bool script_await(struct script_client *c, int16_t api, void *response)
+{
+    return sim_run_until(c->stage->run->sim, is_idle, c, WAIT_US) &&
+           decode(c, api, c->response, response);
+}
+
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response)
 {

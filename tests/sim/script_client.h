@@ -40,6 +40,9 @@ void script_sleep(const struct script_client *c, uint64_t us);
 /* Returns false on a disconnect or a timeout. */
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response);
+/* The two halves of script_call(). Other clients can act between them. */
+void script_post(struct script_client *c, int broker, int16_t api, const void *request);
+bool script_await(struct script_client *c, int16_t api, void *response);
 
 /* The client drops a connection after 8 s without a response. This adds `us` to that time. */
 void script_client_set_extra_wait(struct script_client *c, uint64_t us);

@@ -6,6 +6,7 @@
  */
 #include "tests/sim/tiering_location_stage.h"
 
+#include "schema/reclaim_remote_topics.h"
 #include "tests/sim/script_records.h"
 #include "tests/sim/site.h"
 
@@ -200,6 +201,50 @@ SCENARIO(tiering_reclaim_does_not_fence_its_own_cluster, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* The deletion comes before the controller has recorded the reclaim, or after. */
+SCENARIO(tiering_topic_that_is_deleted_during_a_reclaim_is_erased, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+    struct script_client *admin = script_client_new(&s->cluster, "10.0.6.2", NULL);
+    const struct reclaim_remote_topics_request request = {.names.len = -1};
+    struct reclaim_remote_topics_response response;
+
+    script_client_arena_set(admin, run->arena);
+    bucket_faults_set(s->model.bucket,
+                      (struct bucket_faults){.latency_us_min = STEP_US, .latency_us_max = STEP_US});
+    script_post(admin, (int)(run->seed % NODES), API_RECLAIM_REMOTE_TOPICS, &request);
+    run_for(s, (1 + run->seed % 8) * STEP_US);
+    SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_NONE, "the deletion fails");
+    SCENARIO_CHECK(script_await(admin, API_RECLAIM_REMOTE_TOPICS, &response) &&
+                       response.error_code == KAFKA_NONE,
+                   "the reclaim fails");
+    bucket_faults_set(s->model.bucket, BUCKET_CALM);
+    WAIT(s, bucket_object_count(s->model.bucket) <= 1); /* the owner file may remain */
+    script_client_free(admin);
+    end(s);
+}
+
+/* The owner file has a term that the backup lacks, and without heartbeats the backup has access at once. */
+SCENARIO(tiering_backup_from_before_a_reclaim_continues_without_heartbeats, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+
+    back_up(s);
+    must_run(s, "remote reclaim --all", "10.0.0.1");
+    archive(s, 2);
+    all_off(s);
+    for (int i = 0; i < NODES; i++) {
+        cluster_stage_configure(&s->cluster, i, "weir.remote.heartbeat.interval.ms", "0");
+    }
+    put_back(s);
+    WAIT(s, has_moved(s));
+    write_batches(s, 1);
+    confirm(s, false);
+    archive(s, 2);
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
+
 /* A new pack or page of the backup is harmless until a head names it. */
 static void count_change(void *context, struct bytes key, struct bytes content)
 {
@@ -291,6 +336,8 @@ SCENARIO(tiering_original_does_not_take_the_store_back_from_a_stopped_copy, SIM_
                                : "topic trim " TIERED_TOPIC " --to end --yes",
              "10.0.0.1");
     run_for(s, 3 * LONG_WATCH_US);
+    SCENARIO_CHECK(strstr(command_run(&how, "remote list" ORIGINAL).out, "deleted") == NULL,
+                   "the copy's topic is shown as deleted");
     SCENARIO_CHECK(change_count(s) == changes, "the original has changed the bucket");
     check_records_after_restart(s, copy);
     site_free(copy);
