@@ -1,9 +1,10 @@
 /* broker/handlers/reclaim_remote_topics.c: ReclaimRemoteTopics, one of Weir's own requests.
  *
- * FLOW  Read the heartbeats and the owner files, watch the heartbeats of the clusters that would lose a folder, write the owner files,
- *       and let the controller record a new term. Each leader then compares its partition with the bucket. Every step can be repeated.
- * TERM  A copy has its original's id, so the owner files get the new term, which fences the other of the two. A cluster with access
- *       would fence itself until the term is recorded, so it writes the files a second time afterwards.
+ * FLOW  Read the heartbeats and the owner files, watch the heartbeats of the clusters that would lose a folder, write this cluster's id
+ *       into the owner files, let the controller record a new term, and add that to the files. Each leader then compares its partition
+ *       with the bucket. Every step can be repeated.
+ * TERM  A copy has its original's id, so only the term fences the other of the two. A file gets no term before its folder's record has
+ *       it. Otherwise the cluster would fence itself, and keep the objects of a topic that is deleted meanwhile.
  */
 #include "schema/reclaim_remote_topics.h"
 #include "broker/handlers/handler.h"
@@ -26,10 +27,9 @@ struct reclaim {
     struct alter_remote_folders_response changed;
     struct bytes own_name;
     int32_t at;
-    int32_t owner_term; /* the highest term in the owner files */
+    bool *names_this_cluster; /* for each topic: its owner file has the id already */
     /* An owner file or the heartbeat shows that this node's access is outdated. */
     bool is_outranked;
-    bool lacks_term; /* an owner file was written without the new term */
     struct remote_key key;
     char owner[REMOTE_OWNER_FILE_BYTES_MAX + 1];
 };
@@ -78,6 +78,7 @@ static bool choose_topics(struct reclaim *r)
 
     r->out->topics.at = reclaim_remote_topics_response_topics_new(rq->arena, count).at;
     r->change.reclaimed_topics.at = uuid_array_new(rq->arena, count).at;
+    r->names_this_cluster = ARENA_ARRAY(rq->arena, bool, count);
     for (int32_t i = 0; !rq->arena->exhausted && i < count; i++) {
         const struct image_topic *topic = wants_all ? image_topic_at(rq->image, i) : NULL;
         enum kafka_error error =
@@ -200,8 +201,9 @@ static void owner_read(struct task *t)
     }
     r->is_outranked |=
         is_taken && cluster_is_owner(r->rq->image, folder->owner_id, r->reader.owner);
-    r->owner_term = MAX(r->owner_term, r->reader.owner_term);
-    r->change.reclaim_term = MAX(r->change.reclaim_term, r->owner_term);
+    r->names_this_cluster[r->at - 1] =
+        bytes_equal(r->reader.owner, remote_owner_text(r->change.owner_id, r->owner));
+    r->change.reclaim_term = MAX(r->change.reclaim_term, r->reader.owner_term);
     const struct bytes backup = other_clusters_backing_up(&r->reader.clusters, folder, BYTES_NULL);
 
     if (backup.at != NULL && (!is_owned || is_taken) && !r->in->accepts_loss) {
@@ -266,12 +268,6 @@ static const struct remote_folder_record *next_live_folder(struct reclaim *r)
     return NULL;
 }
 
-/* The controller records at least this term. */
-static int32_t new_term(const struct reclaim *r)
-{
-    return MIN(r->change.reclaim_term, INT32_MAX - 1) + 1;
-}
-
 static void put_owner(struct reclaim *r, int32_t term, task_step *next)
 {
     remote_owner_key(current_folder(r), &r->key);
@@ -286,19 +282,18 @@ static void write_owners(struct task *t)
     if (has_ended(t)) {
         return;
     }
-    if (next_live_folder(r) == NULL) {
-        task_call(t,
-                  (struct task_call){.to = task_controller(),
-                                     .api = API_ALTER_REMOTE_FOLDERS,
-                                     .in = &r->change,
-                                     .out = &r->changed},
-                  recorded);
-    } else if (has_valid_access(r)) {
-        r->lacks_term = true;
-        put_owner(r, MIN(r->owner_term, current_folder(r)->reclaim_term), write_owners);
-    } else {
-        put_owner(r, new_term(r), write_owners);
+    while (next_live_folder(r) != NULL) {
+        if (!r->names_this_cluster[r->at]) {
+            put_owner(r, 0, write_owners);
+            return;
+        }
     }
+    task_call(t,
+              (struct task_call){.to = task_controller(),
+                                 .api = API_ALTER_REMOTE_FOLDERS,
+                                 .in = &r->change,
+                                 .out = &r->changed},
+              recorded);
 }
 
 /* Without heartbeats, copies are not told apart, and a term would only fence this cluster's older backups. */
@@ -309,7 +304,7 @@ static void recorded(struct task *t)
     if (has_ended(t)) {
         return;
     }
-    if (r->changed.error_code == KAFKA_NONE && r->lacks_term && store_has_heartbeats(t->core)) {
+    if (r->changed.error_code == KAFKA_NONE && store_has_heartbeats(t->core)) {
         r->at = r->out->topics.len;
         add_terms(t);
     } else {
@@ -329,7 +324,7 @@ static void add_terms(struct task *t)
 
     if (folder == NULL) {
         respond(r, KAFKA_NONE, BYTES_NULL);
-    } else if (folder->reclaim_term < new_term(r)) {
+    } else if (folder->reclaim_term <= MIN(r->change.reclaim_term, INT32_MAX - 1)) {
         r->at++;
         task_sleep(t, IMAGE_POLL_US, add_terms);
     } else {

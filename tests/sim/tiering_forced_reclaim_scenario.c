@@ -201,27 +201,50 @@ SCENARIO(tiering_reclaim_does_not_fence_its_own_cluster, SIM_FEW_SEEDS)
     end(s);
 }
 
-/* The deletion comes before the controller has recorded the reclaim, or after. */
-SCENARIO(tiering_topic_that_is_deleted_during_a_reclaim_is_erased, SIM_FEW_SEEDS)
+/* The deletion comes before the controller has recorded the reclaim, or after. The reclaim may also end there. */
+static void delete_during_reclaim(struct stage *s, bool is_interrupted)
 {
-    struct stage *s = begin_with_heartbeats(run, NODES);
+    const uint64_t seed = s->cluster.run->seed;
     struct script_client *admin = script_client_new(&s->cluster, "10.0.6.2", NULL);
-    const struct reclaim_remote_topics_request request = {.names.len = -1};
+    const struct reclaim_remote_topics_request request = {.names.len = -1,
+                                                          .ignores_heartbeat = true};
     struct reclaim_remote_topics_response response;
 
-    script_client_arena_set(admin, run->arena);
+    script_client_arena_set(admin, s->cluster.run->arena);
     bucket_faults_set(s->model.bucket,
                       (struct bucket_faults){.latency_us_min = STEP_US, .latency_us_max = STEP_US});
-    script_post(admin, (int)(run->seed % NODES), API_RECLAIM_REMOTE_TOPICS, &request);
-    run_for(s, (1 + run->seed % 8) * STEP_US);
-    SCENARIO_CHECK(tiered_delete(&s->model, TIERED_TOPIC) == KAFKA_NONE, "the deletion fails");
-    SCENARIO_CHECK(script_await(admin, API_RECLAIM_REMOTE_TOPICS, &response) &&
-                       response.error_code == KAFKA_NONE,
-                   "the reclaim fails");
+    script_post(admin, (int)(seed % NODES), API_RECLAIM_REMOTE_TOPICS, &request);
+    run_for(s, (1 + seed % 8) * STEP_US);
+    if (is_interrupted) {
+        script_client_free(admin);
+        run_for(s, SECOND_US);
+    }
+    (void)tiered_delete(&s->model, TIERED_TOPIC); /* it may time out, but takes effect */
+    if (!is_interrupted) {
+        SCENARIO_CHECK(script_await(admin, API_RECLAIM_REMOTE_TOPICS, &response) &&
+                           response.error_code == KAFKA_NONE,
+                       "the reclaim fails");
+        script_client_free(admin);
+    }
     bucket_faults_set(s->model.bucket, BUCKET_CALM);
     WAIT(s, bucket_object_count(s->model.bucket) <= 1); /* the owner file may remain */
-    script_client_free(admin);
     end(s);
+}
+
+SCENARIO(tiering_topic_that_is_deleted_during_a_reclaim_is_erased, SIM_FEW_SEEDS)
+{
+    delete_during_reclaim(begin_with_heartbeats(run, NODES), draw_option(run, "interrupted", 50));
+}
+
+/* The restarted nodes have no access yet. */
+SCENARIO(tiering_topic_that_is_deleted_during_an_early_reclaim_is_erased, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, NODES);
+
+    all_off(s);
+    all_on(s);
+    set(s, SETTINGS("segment.ms", "7000000"));
+    delete_during_reclaim(s, draw_option(run, "interrupted", 50));
 }
 
 /* The owner file has a term that the backup lacks, and without heartbeats the backup has access at once. */
