@@ -1,6 +1,6 @@
 /* broker/tiering/store_fence.c: reads the heartbeat, and then sends the change that waits in the task.
  *
- * A heartbeat that is missing, or corrupt in every read, shows no other owner. It fences nobody, because the writer will replace it.
+ * The change is also sent if the heartbeat is missing, or corrupt in every read, because it then shows no other owner.
  */
 #include "broker/tiering/store_fence.h"
 

@@ -73,6 +73,7 @@ void store_task_get_range(struct task *t, struct bytes key, uint64_t position, s
                           task_step *next);
 /* Sends nothing. Like every step, it fails if the arena is exhausted. */
 void store_task_yield(struct task *t, task_step *next);
+/* Does not check the cluster's access. Use store_fence_delete() (store_fence.h). */
 void store_task_delete(struct task *t, const struct bytes *keys, uint32_t count, task_step *next);
 /* Lists all pages of a folder, with each subfolder as one entry. */
 void store_task_list(struct task *t, struct bytes folder, task_step *next);
